@@ -3,7 +3,7 @@
 //! Below feature level 8, a write's transaction may take effect while its edit is lost. A step must
 //! therefore be able to work out from the image what the previous one did.
 
-mod draft;
+pub(crate) mod draft;
 mod finish;
 mod requests;
 mod running;

@@ -8,6 +8,7 @@ use dmq_metadata::moves::{CheckKind, GoalKind};
 
 use super::planner::{Planner, target};
 use super::{AssessedBroker, AssessedMove, Assessment};
+use crate::jobs::draft::{counted, name};
 use crate::{Move, Plan, SkipReason};
 
 /// The most partitions that a message lists by name.
@@ -168,20 +169,11 @@ impl Planner<'_> {
             let text = self.loss(plan, "have fewer replicas", shrinks)?;
             return Some((CheckKind::FewerReplicas, text));
         }
-        let pattern = self
-            .request
-            .goal
-            .topics
-            .iter()
-            .find(|it| it.contains('*'))?;
-        let topics: BTreeSet<&str> = moved(plan, shrinks)
-            .iter()
-            .map(|it| self.topic(*it))
-            .collect();
-        let (first, count) = (topics.first()?, topics.len());
-        let noun = if count == 1 { "topic" } else { "topics" };
-        let text =
-            format!("'{pattern}' lowers the replication factor of {count} {noun}, such as {first}");
+        let (goal, shrinking) = (&self.request.goal, moved(plan, shrinks));
+        let pattern = goal.topics.iter().find(|it| it.contains('*'))?;
+        let topics: BTreeSet<&str> = shrinking.iter().map(|it| self.topic(*it)).collect();
+        let (first, count) = (topics.first()?, counted(topics.len() as u64, "topic"));
+        let text = format!("'{pattern}' lowers the replication factor of {count}, such as {first}");
         Some((CheckKind::FewerReplicas, text))
     }
 
@@ -302,11 +294,7 @@ impl Planner<'_> {
     }
 
     pub(super) fn name(&self, number: usize) -> String {
-        format!(
-            "{}:{}",
-            self.topic(number),
-            self.partitions[number].partition_id
-        )
+        name(self.image, self.partitions[number].key())
     }
 
     /// Counts the partitions and names the first few.

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use dmq_metadata::moves::{GoalKind, Move, matches};
 use dmq_metadata::{
-    AlterReassignment, BrokerId, Image, Partition, PartitionId, Rejection, RejectionCode, TopicId,
-    TopicName, TopicRef,
+    BrokerId, Image, Partition, PartitionId, Rejection, RejectionCode, TopicId, TopicName,
 };
 
 use super::PlanRequest;
+use crate::jobs::draft::{listed, reassignment};
 
 const SYNTAX: &str = "in a pattern, * matches any text, and regular expressions are not supported";
 /// The most invalid entries that an error lists.
@@ -115,13 +115,11 @@ pub fn resolve_file<'a>(
     if problems.is_empty() {
         return Ok(moves);
     }
-    let more = problems.len().saturating_sub(LISTED_MAX);
-    problems.truncate(LISTED_MAX);
-    problems.extend((more > 0).then(|| format!("and {more} more")));
-    let list = problems.join("\n  ");
+    let count = problems.len();
+    let list = listed(&problems[..count.min(LISTED_MAX)], count as u64);
     Err(Rejection {
         code: RejectionCode::InvalidRequest,
-        message: format!("the plan does not fit this cluster, so nothing was changed:\n  {list}"),
+        message: format!("the plan does not fit this cluster, so nothing was changed:{list}"),
         field: Some("assignments".to_owned()),
     })
 }
@@ -142,13 +140,6 @@ pub(super) fn validate(
     if let Some(id) = to.iter().find(|id| image.broker(**id).is_none()) {
         return Err(format!("broker {id} is not registered"));
     }
-    let command = AlterReassignment {
-        topic: TopicRef::Id(partition.topic_id),
-        partition_id: partition.partition_id,
-        target: to.to_vec(),
-    };
-    command
-        .preview(image, partition)
-        .map(drop)
-        .map_err(|it| it.message)
+    let outcome = reassignment(partition, to).preview(image, partition);
+    outcome.map(drop).map_err(|it| it.message)
 }

@@ -159,7 +159,7 @@ pub(super) fn unchanged(row: &Partition) -> Comparison {
 }
 
 /// An empty target reverts the reassignment.
-pub(super) fn reassignment(row: &Partition, target: &[BrokerId]) -> AlterReassignment {
+pub(crate) fn reassignment(row: &Partition, target: &[BrokerId]) -> AlterReassignment {
     AlterReassignment {
         topic: TopicRef::Id(row.topic_id),
         partition_id: row.partition_id,
@@ -168,7 +168,7 @@ pub(super) fn reassignment(row: &Partition, target: &[BrokerId]) -> AlterReassig
 }
 
 /// Formats each item on an indented line, and counts those of `total` that are left out.
-pub(super) fn listed(items: &[String], total: u64) -> String {
+pub(crate) fn listed(items: &[String], total: u64) -> String {
     let shown = &items[..items.len().min(DETAILS_MAX)];
     match total.saturating_sub(shown.len() as u64) {
         0 => format!("\n  {}", shown.join("\n  ")),
@@ -176,11 +176,11 @@ pub(super) fn listed(items: &[String], total: u64) -> String {
     }
 }
 
-pub(super) fn counted(count: u64, noun: &str) -> String {
+pub(crate) fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-pub(super) fn name(image: &Image, (topic, number): PartitionKey) -> String {
+pub(crate) fn name(image: &Image, (topic, number): PartitionKey) -> String {
     let topic = image.topic_by_id(topic).map_or("", |it| it.name.as_str());
     format!("{topic}:{number}")
 }
