@@ -303,15 +303,17 @@ fn reserve<'a>(
     let (goal, mut reserving) = (&request.goal, BTreeMap::new());
     let mut outlook = Outlook::new(image, sizes, request.max_disk_percent);
     let given = request.moves.iter().flatten();
-    let given: BTreeSet<_> = given.map(|it| (it.partition, &it.to)).collect();
+    let mut counted: BTreeSet<_> = given.map(|it| (it.partition, &it.to)).collect();
     let is_other = |job: &&MoveJob| job.spec.goal != *goal && job.state != JobState::Cancelling;
     for job in jobs.unfinished().filter(is_other) {
         for (_, pending) in job.pending().filter(|it| it.1.copies()) {
             let leaves = |id: &BrokerId| pending.from.contains(id) && !pending.to.contains(id);
             let drains = goal.kind == GoalKind::Drain && goal.brokers.iter().any(leaves);
+            let grows = pending.to.len() > pending.from.len();
+            let is_replaced = drains || (grows && goal.kind == GoalKind::ReplicationFactor);
             if let Some(row) = image.partition(pending.partition.0, pending.partition.1)
-                && !given.contains(&(pending.partition, &pending.to))
-                && !(drains && goal.covers(image, row))
+                && !(is_replaced && goal.covers(image, row))
+                && counted.insert((pending.partition, &pending.to))
             {
                 outlook.arrive(row, &pending.to);
                 reserving.insert(job.id, job);

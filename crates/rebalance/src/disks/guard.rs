@@ -56,10 +56,11 @@ pub fn overflowing(
         }
         copies.retain(|(it, _)| !reverted.contains(&it.key()));
         let mut needed: u128 = copies.iter().map(|(_, rest)| u128::from(*rest)).sum();
-        copies.retain(|(it, rest)| *rest > 0 && can_revert(image, it));
+        // A source's size may be outdated, so no copy fits once the reserve is in use.
+        copies.retain(|(it, rest)| (*rest > 0 || room == 0) && can_revert(image, it));
         copies.sort_by_key(|(it, rest)| (!is_owned(it.key()), Reverse(*rest)));
         for (copy, rest) in copies {
-            if needed > u128::from(room) {
+            if room == 0 || needed > u128::from(room) {
                 needed -= u128::from(rest);
                 let (partition, path) = (copy.key(), report.path_of(at));
                 reverted.insert(partition);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use dmq_metadata::{BrokerId, Image, Partition};
 
-use super::{DiskWait, Disks, Forecast, NO_LIMIT, percent};
+use super::{DiskWait, Disks, Forecast, NO_LIMIT, full_size, percent};
 use crate::sizes::Snapshot;
 
 #[derive(Clone)]
@@ -129,10 +129,8 @@ impl<'a> Outlook<'a> {
                 && let Some((held, directory)) = broker.disks.report.locate(partition.key())
             {
                 // An incomplete replica was charged in full.
-                let charged = self
-                    .sizes
-                    .partition_bytes(partition)
-                    .filter(|_| !partition.is_in_sync(*id));
+                let is_charged = !partition.is_in_sync(*id);
+                let charged = is_charged.then(|| full_size(self.sizes, partition));
                 let pool = broker.disks.report.pool_of(directory);
                 broker.freed[pool] += u128::from(charged.unwrap_or(held));
                 for scenario in &mut broker.scenarios {

@@ -112,6 +112,31 @@ fn pending_moves_count_for_other_plans_but_not_twice() {
 }
 
 #[test]
+fn increase_that_several_jobs_share_counts_once() {
+    let kafka = Kafka::new(&[(1, vec![500]), (2, vec![]), (3, vec![])]);
+    let increase = |topic: &str| Goal {
+        kind: GoalKind::ReplicationFactor,
+        replication_factor: 3,
+        topics: vec![topic.to_owned()],
+        ..Goal::default()
+    };
+    let mut jobs = Jobs::default();
+    for (id, topic) in [(1, "t"), (2, "t*")] {
+        let edit = JobEdit {
+            id: JobId(id),
+            spec: Some(JobSpec::new(Principal::anonymous(), increase(topic))),
+            append: vec![Move::new(key(0), ids(&[1]), ids(&[1, 2, 3]))],
+            ..JobEdit::default()
+        };
+        jobs.apply(&edit, WallTime(0)).unwrap();
+    }
+    for request in [PlanRequest::new(increase("*")), drain(&[3])] {
+        let plan = assess(&kafka.image, &jobs, &kafka.sizes(), &request).unwrap();
+        assert_eq!((plan.skipped, plan.brokers[1].percent), (0, Some(56)));
+    }
+}
+
+#[test]
 fn file_and_drain_have_the_same_check_for_unknown_space() {
     let kafka = Kafka::new(&[(1, vec![100])]);
     let [goal, file] = [drain(&[1, 3]), file(&kafka, &[0])].map(|it| alone(&kafka, &it));

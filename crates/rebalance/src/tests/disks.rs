@@ -143,6 +143,14 @@ fn guard_reverts_only_what_does_not_fit_on_a_disk_that_is_filling() {
 }
 
 #[test]
+fn guard_reverts_a_copy_that_has_outgrown_its_reported_source() {
+    let mut kafka = Kafka::new(&[(1, vec![100]), (2, vec![])]);
+    kafka.reassign(0, &[2]);
+    kafka.disks[1].logs.push((0, 880));
+    assert_eq!(overflowing(&kafka.image, &kafka.sizes(), |_| true).len(), 1);
+}
+
+#[test]
 fn guard_never_drops_a_complete_replica() {
     for (level, in_sync, reverts) in [(6, 2, 0), (6, 3, 1), (5, 3, 0)] {
         let mut kafka = Kafka::at(FeatureLevel(level), &[(1, vec![100]), (2, vec![880])]);
