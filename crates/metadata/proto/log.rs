@@ -1156,6 +1156,8 @@ pub struct JobProgress {
     pub active_at: u64,
     #[prost(bool, tag = "12")]
     pub is_throttled: bool,
+    #[prost(bool, tag = "13")]
+    pub lacks_sizes: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Move {

@@ -59,6 +59,8 @@ pub struct Progress {
     pub active_at: LogTime,
     /// Whether its running moves were throttled, so that only another client can have lifted that.
     pub is_throttled: bool,
+    /// Whether the current plan was accepted although sizes or free space were unknown.
+    pub lacks_sizes: bool,
     /// How many moves of the current plan were set aside.
     pub rejected: u64,
     /// How many partitions the current plan cannot move.
@@ -127,6 +129,18 @@ impl MoveJob {
 
     pub fn running_move(&self, partition: PartitionKey) -> Option<&Move> {
         self.running.get(&partition).map(|it| &**it)
+    }
+}
+
+impl Progress {
+    /// Sets aside the moves that another job has redirected, so a goal plans again and a file fails.
+    pub fn lose(&mut self, count: usize, to: JobId) {
+        self.rejected += count as u64;
+        self.fruitless_plans = 0;
+        self.failures.push(format!(
+            "job {to} redirected {count} of the moves in progress"
+        ));
+        self.failures.truncate(DETAILS_MAX);
     }
 }
 

@@ -141,6 +141,7 @@ impl Jobs {
             if !lost.is_empty() {
                 let mut other = other.clone();
                 other.revision += 1;
+                other.progress.lose(lost.len(), edit.id);
                 rows.push(other.header_row());
                 rows.extend(other.edit_running(&lost, &[]));
             }

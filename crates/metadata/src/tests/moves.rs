@@ -130,6 +130,7 @@ pub(crate) fn example() -> (Box<EditMoveJob>, Reply) {
         completed_bytes: 6,
         active_at: LogTime(7),
         is_throttled: true,
+        lacks_sizes: false,
     };
     let mut reverted = step(1);
     (reverted.reverts, reverted.not_before) = (1, LogTime(8));

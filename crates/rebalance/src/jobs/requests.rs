@@ -5,7 +5,8 @@
 use std::collections::BTreeSet;
 
 use dmq_metadata::moves::{
-    GoalKind, JobEdit, JobId, JobSpec, JobState, Jobs, Move, MoveJob, Progress, check_budget,
+    CheckKind, GoalKind, JobEdit, JobId, JobSpec, JobState, Jobs, Move, MoveJob, Progress,
+    check_budget,
 };
 use dmq_metadata::{Command, Image, Rejection, RejectionCode, SetCordon, Transaction, throttle};
 use uuid::Uuid;
@@ -143,9 +144,10 @@ fn check_accepted(spec: &JobSpec, plan: &Assessment) -> Result<(), Rejection> {
     let others = plan
         .checks
         .iter()
-        .filter(|(kind, _)| !spec.accepted.contains(kind));
+        .filter(|(kind, _)| !spec.accepted.contains(kind))
+        .filter(|(kind, _)| *kind == CheckKind::Throttle || !plan.moves.is_empty());
     let others: Vec<String> = others.map(|(_, text)| text.clone()).collect();
-    if others.is_empty() || plan.moves.is_empty() {
+    if others.is_empty() {
         return Ok(());
     }
     Err(Rejection {
@@ -160,7 +162,9 @@ fn check_accepted(spec: &JobSpec, plan: &Assessment) -> Result<(), Rejection> {
 
 fn with_plan(progress: Progress, plan: &Assessment, observed: Observed<'_>) -> Progress {
     let is_reason = |text: &&String| plan.skipped > 0 && !text.contains(LOWERING);
+    let unknown = [CheckKind::UnknownSizes, CheckKind::UnknownFreeSpace];
     Progress {
+        lacks_sizes: plan.checks.iter().any(|it| unknown.contains(&it.0)),
         active_at: observed.now,
         rejected: 0,
         skipped: plan.skipped,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dmq_metadata::moves::{EDIT_PAGES_MAX, JobState, Move, MoveJob, Slot};
+use dmq_metadata::moves::{EDIT_PAGES_MAX, JobId, JobState, Move, Slot};
 use dmq_metadata::{
     BrokerId, Command, Image, LogTime, Operation, Partition, TopicId, Transaction, throttle,
 };
@@ -79,7 +79,11 @@ impl Draft<'_> {
                 self.complete(running, row);
             } else if is_own_revert && !is_cancelling {
                 self.retry(running);
-            } else if !is_cancelling && !self.is_taken_over(row) {
+            } else if let Some(other) = self.redirected_by(row) {
+                if other != job.id {
+                    self.progress.lose(1, other);
+                }
+            } else if !is_cancelling {
                 changed.push(name(image, key));
             }
         }
@@ -96,11 +100,12 @@ impl Draft<'_> {
         (self.progress.grown).retain(|topic| !(has_settled(*topic) && is_even(image, *topic)));
     }
 
-    /// Whether a job has redirected the move with a write whose edit was lost.
-    fn is_taken_over(&self, row: &Partition) -> bool {
-        let mut pending = self.observed.jobs.unfinished().flat_map(MoveJob::pending);
-        row.reassignment.is_some()
-            && pending.any(|(_, it)| it.partition == row.key() && it.to == row.target())
+    /// Returns the job that has redirected the move with a write whose edit was lost.
+    fn redirected_by(&self, row: &Partition) -> Option<JobId> {
+        let target = &row.reassignment.as_ref()?.target;
+        let is_it = |(_, it): (Slot, &Move)| it.partition == row.key() && it.to == *target;
+        let mut jobs = self.observed.jobs.unfinished();
+        Some(jobs.find(|job| job.pending().any(is_it))?.id)
     }
 
     fn retry(&mut self, reverted: &Move) {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use dmq_metadata::min_isr::{self, Guard};
-use dmq_metadata::moves::{CheckKind, GoalKind, Limits, Move};
+use dmq_metadata::moves::{GoalKind, Limits, Move};
 use dmq_metadata::{BrokerId, OPERATIONS_MAX, Partition, throttle};
 
 use super::draft::{Draft, name, reassignment};
@@ -121,19 +121,16 @@ impl Draft<'_> {
 
     /// A goal that has lacked space for too long looks for other brokers once, and then fails.
     fn wait(self, reason: Reason) -> Step {
-        let is_stuck = matches!(
-            reason,
+        let is_stuck = self.job.spec.goal.kind != GoalKind::File
+            && self.job.running().len() == 0
+            && self.observed.now >= self.progress.active_at.after_ms(BACKOFF_MS);
+        match reason {
+            Reason::Disk { .. } if is_stuck && self.progress.fruitless_plans == 0 => Step::Plan,
             Reason::Disk {
                 wait: DiskWait::Full { .. },
                 ..
-            }
-        ) && self.job.spec.goal.kind != GoalKind::File
-            && self.job.running().len() == 0
-            && self.observed.now >= self.progress.active_at.after_ms(BACKOFF_MS);
-        match self.progress.fruitless_plans {
-            _ if !is_stuck => Step::Wait(reason),
-            0 => Step::Plan,
-            _ => self.fail(reason.to_string()),
+            } if is_stuck => self.fail(reason.to_string()),
+            _ => Step::Wait(reason),
         }
     }
 }
@@ -223,8 +220,7 @@ impl Wave<'_> {
         if self.cost > 0 && self.cost + cost + 2 * BATCH_MAX > OPERATIONS_MAX {
             return Err(Obstacle::WriteIsFull);
         }
-        let unknown = [CheckKind::UnknownSizes, CheckKind::UnknownFreeSpace];
-        let accepts_unknown = unknown.iter().any(|it| spec.accepted.contains(it));
+        let accepts_unknown = self.draft.progress.lacks_sizes;
         let percent = spec.limits.max_disk_percent;
         if let Err(wait) = self.forecast.admit(row, &copy.to, percent, accepts_unknown) {
             let target = match wait {

@@ -77,6 +77,18 @@ fn job_waits_for_another_unless_it_drains_the_target() {
     let drain = it.submit(&request(GoalKind::Drain, &[3]), 1);
     it.run(drain);
     assert!(!it.image.has_replicas_on(BrokerId(3)));
+    assert!(it.finish(first).unwrap().contains("redirected 1"));
+}
+
+#[test]
+fn job_copies_without_sizes_only_if_its_plan_had_none() {
+    let mut it = cluster(1);
+    it.measure(10);
+    let id = it.submit(&request(GoalKind::Drain, &[1]), 1);
+    it.sizes = Snapshot::unknown("the controller is new");
+    assert!(matches!(it.run(id), Some(Reason::Disk { .. })));
+    it.now = it.now.after_ms(90_000);
+    assert_eq!(it.run(id), Some(Reason::Copies));
 }
 
 #[test]
