@@ -1,10 +1,11 @@
 //! Rebuilds and exports during a throttled move that has lowered `min.insync.replicas`.
 
 use dmq_kafka::migrate::export::left_behind;
-use dmq_metadata::moves::Move;
+use dmq_metadata::moves::{Goal, JobId, JobSpec, Move};
 use dmq_metadata::{
-    AlterReassignment, BrokerId, Command, CreateTopic, Image, MIN_INSYNC_REPLICAS, Operation,
-    PartitionId, TopicConfigs, TopicId, TopicLayout, TopicRef, Transaction, min_isr, throttle,
+    AlterReassignment, BrokerId, Command, CreateTopic, EditMoveJob, Image, MIN_INSYNC_REPLICAS,
+    Operation, PartitionId, Principal, TopicConfigs, TopicId, TopicLayout, TopicRef, Transaction,
+    min_isr, throttle,
 };
 use uuid::Uuid;
 
@@ -85,9 +86,17 @@ fn lowered_minimum_is_restored_from_the_backup_or_reported_until_it_is_set() {
 }
 
 #[test]
-fn export_reports_the_lowered_minimum_and_the_throttle() {
-    let lines = left_behind(&moving().0.image).concat();
-    for part in ["set it to 3 once", "throttled to 5000 bytes/s"] {
+fn export_reports_the_job_the_lowered_minimum_and_the_throttle() {
+    let (mut quorum, mut submit) = (moving().0, Box::<EditMoveJob>::default());
+    submit.edit.id = JobId(7);
+    submit.edit.spec = Some(JobSpec::new(Principal::anonymous(), Goal::default()));
+    quorum.run(Command::EditMoveJob(submit));
+    let lines = left_behind(&quorum.image).concat();
+    for part in [
+        "job 7 is dropped",
+        "set it to 3 once",
+        "throttled to 5000 bytes/s",
+    ] {
         assert!(lines.contains(part), "{lines}");
     }
 }

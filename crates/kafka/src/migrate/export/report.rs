@@ -39,7 +39,7 @@ pub fn left_behind(image: &Image) -> Vec<String> {
     lines
 }
 
-/// Describes what the controller would have restored.
+/// Describes what the controller would have finished or restored.
 fn moves(image: &Image) -> impl Iterator<Item = String> {
     let lowered = min_isr::lowered(image).into_iter();
     let lowered = lowered.filter_map(move |(id, configured)| {
@@ -59,5 +59,9 @@ fn moves(image: &Image) -> impl Iterator<Item = String> {
              *.replication.throttled.* from the topics and brokers once they have ended"
         )
     });
-    lowered.chain(unverified).chain(throttle)
+    let jobs = image.jobs().unfinished().map(|job| {
+        let (id, pending) = (job.id, job.pending_count());
+        format!("move job {id} is dropped, so KRaft will not start its pending moves: {pending}")
+    });
+    jobs.chain(lowered).chain(unverified).chain(throttle)
 }
