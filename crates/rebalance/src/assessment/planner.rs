@@ -133,7 +133,7 @@ impl<'a> Planner<'a> {
             GoalKind::File => Plan::default(),
             _ => self.fit()?,
         };
-        if let Some(moves) = self.given() {
+        if let Some(moves) = self.given(&plan) {
             moves.iter().try_for_each(|it| self.check_factor(it))?;
             let moved: BTreeSet<usize> = moves.iter().map(|it| it.partition).collect();
             plan.skipped.retain(|it| !moved.contains(&it.partition));
@@ -174,9 +174,17 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns the moves of the request in their order, unless they are an outdated preview.
-    fn given(&self) -> Option<Vec<crate::Move>> {
+    fn given(&self, fresh: &Plan) -> Option<Vec<crate::Move>> {
         let given = self.request.moves.as_ref()?;
         let positions: BTreeMap<_, usize> = given.iter().map(|it| it.partition).zip(0..).collect();
+        // These goals end without another plan, so a preview must not lack any partition.
+        let is_new =
+            |it: &crate::Move| !positions.contains_key(&self.partitions[it.partition].key());
+        if matches!(self.goal, Goal::ReplicationFactor(_) | Goal::Demote(_))
+            && fresh.moves.iter().any(is_new)
+        {
+            return None;
+        }
         let mut moves = BTreeMap::new();
         for (partition, row) in self.partitions.iter().enumerate() {
             if let Some(&position) = positions.get(&row.key())

@@ -169,6 +169,21 @@ fn previewed_moves_are_kept_with_their_skips_unless_they_are_outdated() {
 }
 
 #[test]
+fn preview_that_lacks_a_partition_of_its_goal_is_replaced() {
+    let mut kafka = Kafka::new(&[(1, vec![10])]);
+    kafka.reassign(0, &[1, 2]);
+    kafka.set_isr(0, &[1, 2]);
+    let (mut increase, mut demote) = (drain(&[]), drain(&[1]));
+    increase.goal.kind = GoalKind::ReplicationFactor;
+    increase.goal.replication_factor = 3;
+    demote.goal.kind = GoalKind::Demote;
+    for mut request in [increase, demote] {
+        request.moves = Some(Vec::new());
+        assert_eq!(alone(&kafka, &request).moves.len(), 1);
+    }
+}
+
+#[test]
 fn missing_topic_or_broker_fails_only_the_first_plan() {
     let kafka = Kafka::new(&[(1, vec![10])]);
     let mut gone = drain(&[1]);
