@@ -15,11 +15,6 @@ use self::planner::Planner;
 use crate::BrokerChange;
 use crate::sizes::Snapshot;
 
-/// Ends the one warning that is no reason why a partition cannot move.
-pub(crate) const LOWERING: &str = "would reject writes with acks=all while being copied, because \
-    min.insync.replicas exceeds the number of replicas; a move job therefore lowers it for the \
-    whole topic until the copy ends";
-
 /// What to plan, and the options that affect the checks.
 #[derive(Clone, Debug)]
 pub struct PlanRequest {
@@ -69,8 +64,10 @@ pub struct Assessment {
     /// The partitions of a file that have their target already, or are moving to it.
     pub reached: Vec<Arc<Partition>>,
     pub brokers: Vec<AssessedBroker>,
-    /// The number of partitions that should move but cannot. The warnings have the reasons.
+    /// The number of partitions that should move but cannot.
     pub skipped: u64,
+    /// The warnings that say why.
+    pub skip_reasons: Vec<String>,
     pub warnings: Vec<String>,
     /// The effects that cost durability or balance, and that were probably not intended.
     pub checks: Vec<(CheckKind, String)>,

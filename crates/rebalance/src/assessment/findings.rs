@@ -35,7 +35,7 @@ impl Planner<'_> {
         let is_unmeasured =
             |at: &usize| unknown.is_none() && self.cluster.rows[*at].bytes.is_none();
         let unmeasured: Vec<usize> = (0..self.partitions.len()).filter(is_unmeasured).collect();
-        let mut warnings = self.warnings(&plan, &unmeasured);
+        let (mut warnings, reasons) = self.warnings(&plan, &unmeasured);
         warnings.extend(self.disk_warnings(&plan, &brokers));
         let mut checks: Vec<Check> = self.check_replicas(&plan).into_iter().collect();
         checks.extend(self.check_racks(&plan));
@@ -61,6 +61,7 @@ impl Planner<'_> {
             moves: moves.collect(),
             brokers,
             skipped: plan.skipped.len() as u64,
+            skip_reasons: warnings[..reasons].to_vec(),
             warnings,
             checks,
             bytes: bytes.filter(|_| unknown.is_none()),
@@ -69,7 +70,8 @@ impl Planner<'_> {
         }
     }
 
-    fn warnings(&self, plan: &Plan, unmeasured: &[usize]) -> Vec<String> {
+    /// Also returns how many of them, from the first, are about skipped partitions.
+    fn warnings(&self, plan: &Plan, unmeasured: &[usize]) -> (Vec<String>, usize) {
         let mut skipped = BTreeMap::<SkipReason, Vec<usize>>::new();
         for row in &plan.skipped {
             skipped.entry(row.reason).or_default().push(row.partition);
@@ -99,7 +101,12 @@ impl Planner<'_> {
             self.min_isr
                 .lowers(self.partitions[it.partition], &target(it))
         };
-        warn(&moved(plan, lowers), super::LOWERING);
+        warn(
+            &moved(plan, lowers),
+            "would reject writes with acks=all while being copied, because min.insync.replicas \
+             exceeds the number of replicas; a move job therefore lowers it for the whole topic \
+             until the copy ends",
+        );
         warn(
             unmeasured,
             "will count as empty, because no broker has reported a size",
@@ -110,7 +117,7 @@ impl Planner<'_> {
                 "the plan assumes that the {moving} reassignment(s) in progress will complete"
             ));
         }
-        warnings
+        (warnings, skipped.len())
     }
 
     fn disk_warnings(&self, plan: &Plan, brokers: &[AssessedBroker]) -> Vec<String> {

@@ -49,7 +49,7 @@ impl<'a> Planner<'a> {
         let selected = input::select(image, request)?;
         let own = jobs.iter().rfind(|job| job.spec.goal == request.goal);
         let own = own
-            .filter(|job| job.state != JobState::Completed)
+            .filter(|job| matches!(job.state, JobState::Running | JobState::Paused))
             .map(|job| &job.progress);
         let (outlook, reserving) = reserve(image, jobs, sizes, request);
         let is_avoided = |id| !request.is_first && own.is_some_and(|it| it.avoided.contains(&id));

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::Observed;
 use super::draft::{Draft, command, counted, listed};
-use crate::assessment::{Assessment, LOWERING, PlanRequest, assess};
+use crate::assessment::{Assessment, PlanRequest, assess};
 
 /// Returns the job that has this submission already, so that a retry must change nothing.
 pub fn submitted(jobs: &Jobs, submission: Uuid) -> Option<&MoveJob> {
@@ -40,8 +40,6 @@ pub fn submit(
     if let Some(job) = resumed {
         progress.completed = job.progress.completed;
         progress.completed_bytes = job.progress.completed_bytes;
-    }
-    if let Some(job) = earlier.filter(|it| it.state != JobState::Completed) {
         progress.grown.clone_from(&job.progress.grown);
     }
     // A job that copies nothing leaves the rate of the others alone.
@@ -161,14 +159,13 @@ fn check_accepted(spec: &JobSpec, plan: &Assessment) -> Result<(), Rejection> {
 }
 
 fn with_plan(progress: Progress, plan: &Assessment, observed: Observed<'_>) -> Progress {
-    let is_reason = |text: &&String| plan.skipped > 0 && !text.contains(LOWERING);
     let unknown = [CheckKind::UnknownSizes, CheckKind::UnknownFreeSpace];
     Progress {
         lacks_sizes: plan.checks.iter().any(|it| unknown.contains(&it.0)),
         active_at: observed.now,
         rejected: 0,
         skipped: plan.skipped,
-        failures: plan.warnings.iter().filter(is_reason).cloned().collect(),
+        failures: plan.skip_reasons.clone(),
         ..progress
     }
 }

@@ -14,6 +14,9 @@ use crate::disks::{DiskWait, Forecast};
 /// How many moves to one broker may fail the disk check before its others are passed over. This
 /// keeps a blocked job cheap.
 const ATTEMPTS_MAX: u32 = 200;
+/// How many pending moves a step visits while copies are running. The limit per broker often keeps
+/// a wave from filling, and visiting them all would make a job quadratic.
+const LOOKAHEAD: usize = 5_000;
 
 /// The copies that count towards a job's limits. Those to a broker that is down are counted apart,
 /// so that they hold up no others.
@@ -68,9 +71,9 @@ impl Draft<'_> {
             cost: 0,
         };
         let mut reason = Reason::Copies;
-        for (slot, planned) in job.pending() {
-            // Most steps find the wave full, and must not visit every pending move.
-            if wave.usage.is_full() || !wave.draft.can_take(slot) {
+        for (visited, (slot, planned)) in job.pending().enumerate() {
+            let is_far = visited >= LOOKAHEAD && wave.usage.pools[0].total > 0;
+            if is_far || wave.usage.is_full() || !wave.draft.can_take(slot) {
                 break;
             }
             let is_blocked = |id: BrokerId| wave.attempts.get(&id) >= Some(&ATTEMPTS_MAX);
@@ -188,6 +191,11 @@ impl Wave<'_> {
                 return Ok(());
             }
         };
+        if row.target().len() > planned.from.len().max(planned.to.len()) {
+            self.draft
+                .set_aside(key, "it has gained replicas since the plan was accepted");
+            return Ok(());
+        }
         if actual.copies() && !only_reorders {
             if !job.spec.accepts_lower_min_isr && self.guard.weakens(row, &planned.to) {
                 self.draft.set_aside(key, min_isr::WEAKENS);
@@ -232,7 +240,9 @@ impl Wave<'_> {
             return Err(Obstacle::Wait(Reason::Disk { partition, wait }));
         }
         let grown = &mut self.draft.progress.grown;
-        if lowers && copy.to.len() > copy.from.len() && !grown.contains(&row.topic_id) {
+        // A topic that passed only by consent may have been uneven before.
+        let grows = lowers && copy.to.len() > copy.from.len() && !spec.accepts_lower_min_isr;
+        if grows && !grown.contains(&row.topic_id) {
             grown.push(row.topic_id);
         }
         self.usage.add(copy);

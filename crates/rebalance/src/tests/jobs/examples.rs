@@ -217,3 +217,38 @@ fn restored_job_takes_no_step_until_it_is_resumed() {
     it.set_state(id, JobState::Running);
     assert_eq!(it.finish(id), None);
 }
+
+#[test]
+fn file_keeps_the_replicas_that_a_partition_has_gained() {
+    let mut it = cluster(1);
+    let id = it.submit(&targets(&[&[3, 2]]), 1);
+    assert!(it.reassign(key(0, 0), &[1, 2, 4]));
+    assert!(it.finish(id).unwrap().contains("gained replicas"));
+    assert_eq!(it.row(key(0, 0)).target(), ids(&[1, 2, 4]));
+}
+
+#[test]
+fn increase_may_lower_the_minimum_again_only_in_the_same_job() {
+    for (state, is_skipped) in [(JobState::Paused, false), (JobState::Cancelling, true)] {
+        let mut it = Controller::new(8, &[&[&[1], &[2]]]);
+        let mut asked = request(GoalKind::ReplicationFactor, &[]);
+        asked.goal.replication_factor = 2;
+        let id = it.submit(&asked, 1);
+        it.run(id);
+        it.catch_up(it.moving()[0]);
+        it.set_state(id, state);
+        it.run(id);
+        let id = it.submit(&asked, 1);
+        assert_eq!(it.finish(id).is_some(), is_skipped);
+    }
+}
+
+#[test]
+fn wave_looks_only_so_far_ahead_while_copies_are_running() {
+    let mut it = cluster(5_010);
+    let mut rows: Vec<&[u32]> = vec![&[1, 3]; 5_009];
+    rows.push(&[2, 1]);
+    let id = it.submit(&targets(&rows), 50);
+    assert_eq!(it.run(id), Some(Reason::Copies));
+    assert_eq!(it.job(id).pending_count(), 5_008);
+}
