@@ -104,6 +104,7 @@ impl<'a> Forecast<'a> {
         accepts_unknown: bool,
     ) -> Result<(), DiskWait> {
         let (sizes, bytes) = (self.sizes, self.sizes.partition_bytes(partition));
+        let charge = bytes.unwrap_or_else(|| sizes.largest_bytes(partition.key()));
         let partitions = u32::try_from(self.image.counts().partitions).unwrap_or(u32::MAX);
         let max_age = REPORT_AGE_MAX + REPORT_AGE_PER_PARTITION * partitions;
         let is_limited = sizes.is_collected && max_percent < NO_LIMIT;
@@ -117,12 +118,12 @@ impl<'a> Forecast<'a> {
                 return Err(DiskWait::UnknownSize);
             }
             if let Some(disks) = disks {
-                disks.check(broker, disks.worst(bytes.unwrap_or(0)), max_percent)?;
+                disks.check(broker, disks.worst(charge), max_percent)?;
             }
         }
         for broker in added() {
             if let Some(disks) = self.disks(broker) {
-                disks.unplaced.push(bytes.unwrap_or(0));
+                disks.unplaced.push(charge);
             }
         }
         for broker in partition.target().iter().filter(|id| !to.contains(id)) {
@@ -151,7 +152,7 @@ impl<'a> Forecast<'a> {
                 if let Some(partition) = partition
                     && !has_failed(image, partition, id)
                 {
-                    disks.charge(key, full_size(sizes, partition));
+                    disks.charge(key, sizes.largest_bytes(key));
                 }
             }
             disks
@@ -257,16 +258,6 @@ impl<'a> Disks<'a> {
 /// A replica in an offline directory copies nothing.
 fn has_failed(image: &Image, partition: &Partition, broker: BrokerId) -> bool {
     image.offline_replicas(partition).any(|it| it.0 == broker)
-}
-
-/// Returns the largest size that any broker has reported. After a move, the reports may show the
-/// partition in full only on the broker that it has left.
-fn full_size(sizes: &Snapshot, partition: &Partition) -> u64 {
-    let reports = sizes.reports.values();
-    reports
-        .filter_map(|it| it.replica_bytes(partition.key()))
-        .max()
-        .unwrap_or(0)
 }
 
 /// Rounds up, so that a disk beyond the limit never appears to be at it.

@@ -78,8 +78,26 @@ impl Snapshot {
     /// it does not depend on the leader. `None` if no such replica has been reported.
     pub fn partition_bytes(&self, partition: &Partition) -> Option<u64> {
         let complete = partition.isr.iter().chain(partition.eligible_replicas());
-        let sizes = complete.filter_map(|id| self.replica_bytes(*id, partition.key()));
+        let key = partition.key();
+        let sizes = complete.filter_map(|id| {
+            let report = self.broker(*id)?;
+            let bytes = report.replica_bytes(key)?;
+            // The report can predate the end of the copy.
+            let was_partial = report.incomplete.binary_search(&key).is_ok();
+            Some(if was_partial {
+                self.largest_bytes(key)
+            } else {
+                bytes
+            })
+        });
         sizes.max()
+    }
+
+    /// Returns the largest size that any broker has reported. After a move, the reports may show
+    /// the partition in full only on the broker that it has left.
+    pub(crate) fn largest_bytes(&self, partition: PartitionKey) -> u64 {
+        let sizes = self.reports.values().map(|it| it.replica_bytes(partition));
+        sizes.max().flatten().unwrap_or(0)
     }
 }
 

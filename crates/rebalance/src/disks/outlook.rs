@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use dmq_metadata::{BrokerId, Image, Partition};
 
-use super::{DiskWait, Disks, Forecast, NO_LIMIT, full_size, percent};
+use super::{DiskWait, Disks, Forecast, NO_LIMIT, percent};
 use crate::sizes::Snapshot;
 
 #[derive(Clone)]
@@ -130,7 +130,7 @@ impl<'a> Outlook<'a> {
             {
                 // An incomplete replica was charged in full.
                 let is_charged = !partition.is_in_sync(*id);
-                let charged = is_charged.then(|| full_size(self.sizes, partition));
+                let charged = is_charged.then(|| self.sizes.largest_bytes(partition.key()));
                 let pool = broker.disks.report.pool_of(directory);
                 broker.freed[pool] += u128::from(charged.unwrap_or(held));
                 for scenario in &mut broker.scenarios {

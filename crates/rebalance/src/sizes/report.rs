@@ -21,7 +21,7 @@ pub struct Report {
     pub(crate) pools: Vec<Pool>,
     /// The replicas that were assigned when the request was sent.
     pub(crate) assigned: ReplicaIndex,
-    /// The broker's assigned replicas that were missing or out of sync.
+    /// The broker's assigned replicas that were missing or out of sync, in order.
     pub(crate) incomplete: Vec<PartitionKey>,
     total_bytes: u64,
     /// In order, each with the position of its first replica in the other three lists.

@@ -99,6 +99,22 @@ fn copy_counts_once_whether_or_not_it_has_ended_since_the_report() {
 }
 
 #[test]
+fn partition_that_has_just_moved_counts_in_full() {
+    for copied in [Some(100), None] {
+        let mut kafka = Kafka::new(&[(1, vec![800]), (2, vec![]), (3, vec![])]);
+        kafka.reassign(0, &[3]);
+        kafka.disks[2].logs.extend(copied.map(|it| (0, it)));
+        let sizes = kafka.sizes();
+        kafka.set_isr(0, &[1, 3]);
+        assert_eq!(
+            sizes.partition_bytes(kafka.partition(0)),
+            copied.and(Some(800))
+        );
+        assert!(admit(&kafka, &sizes, 0, true).is_err());
+    }
+}
+
+#[test]
 fn start_needs_recent_reports_unless_that_was_accepted() {
     let kafka = Kafka::new(&[(1, vec![1]), (2, vec![])]);
     let [mut old, mut no_target, mut no_source] = [(); 3].map(|()| kafka.sizes());
