@@ -147,7 +147,7 @@ fn unverified_ids(image: &Image) -> impl Iterator<Item = TopicId> {
     })
 }
 
-/// Rejects a client's edit of a lowered minimum if it cannot be kept.
+/// Rejects a client's edit of a moving topic's minimum if it cannot be kept.
 pub(crate) fn check_edit(
     image: &Image,
     topic: &Topic,
@@ -171,6 +171,27 @@ pub(crate) fn check_edit(
     let rule = format!("a move of topic {name} {effect}; wait for the move, or cancel it");
     let code = RejectionCode::InvalidConfig;
     Err(Rejection::new(code, MIN_INSYNC_REPLICAS, value, &rule))
+}
+
+/// Checks a client's edit of a minimum against the copies for which `apply` has no record. From
+/// level 8, the image shows which copies belong to no job, and those are treated as in KRaft.
+pub(crate) fn admit_edit(image: &Image, alter: &AlterConfigs) -> Result<(), Rejection> {
+    let is_ours = |key| !has_records(image) || image.jobs().running(key).is_some();
+    let moving = image.moving_partitions().filter(|row| is_ours(row.key()));
+    let mut topics: BTreeMap<_, _> = moving.map(|row| (row.topic_id, None)).collect();
+    topics.extend(legacy::lowerings(image).map(|it| (it.topic, Some(it))));
+    let is_default = alter.resource.scope() == Some(&Scope::Broker(None));
+    for (id, lowering) in topics {
+        if let Some(topic) = alter.topic(image).filter(|it| it.id == id) {
+            check_edit(image, topic, lowering, alter)?;
+        } else if let Some(topic) = image.topic_by_id(id)
+            && is_default
+            && own_value(topic).is_none()
+        {
+            check_edit(image, topic, None, alter)?;
+        }
+    }
+    Ok(())
 }
 
 fn reject(topic: &Topic, rule: &str) -> Rejection {

@@ -126,6 +126,12 @@ pub fn foreign(image: &Image) -> Vec<String> {
     foreign_among(image, throttled_topics(image), throttled_brokers(image))
 }
 
+/// Like [`foreign`], for the topics and brokers that the moves need to be throttled.
+pub fn conflicts<'a>(image: &Image, moves: impl IntoIterator<Item = &'a Move>) -> Vec<String> {
+    let needed = needed_lists(image, moves);
+    foreign_among(image, needed.keys().copied(), involved(&needed))
+}
+
 fn foreign_among(
     image: &Image,
     topics: impl Iterator<Item = TopicId>,
@@ -232,10 +238,16 @@ fn involved(lists: &ListsByTopic) -> BTreeSet<BrokerId> {
 
 /// Returns the entries of the partitions that are moving, whoever moves them.
 fn in_use(image: &Image, topic: TopicId, lists: &[Pairs; 2]) -> [Pairs; 2] {
-    filtered(lists, |number| {
-        let partition = image.partition(topic, PartitionId(number));
-        partition.is_some_and(|row| row.reassignment.is_some())
-    })
+    filtered(lists, |number| is_moving(image, topic, number))
+}
+
+fn is_moving(image: &Image, topic: TopicId, number: u32) -> bool {
+    let partition = image.partition(topic, PartitionId(number));
+    partition.is_some_and(|row| row.reassignment.is_some())
+}
+
+pub(crate) fn lists_only_moves(image: &Image, topic: TopicId, list: &str) -> bool {
+    parse_list(list).is_some_and(|pairs| pairs.iter().all(|it| is_moving(image, topic, it.0)))
 }
 
 fn filtered(lists: &[Pairs; 2], keeps: impl Fn(u32) -> bool) -> [Pairs; 2] {
@@ -282,19 +294,23 @@ fn lists_among(image: &Image, topics: impl Iterator<Item = TopicId>) -> ListsByT
 
 /// Returns the topic's lists, or `None` if they are a user's.
 fn lists_of(image: &Image, id: TopicId) -> Option<[Pairs; 2]> {
-    let pair = |item: &str| {
-        let (partition, broker) = item.split_once(':')?;
-        Some((partition.parse::<u32>().ok()?, broker.parse::<u32>().ok()?))
-    };
     let [leaders, followers] = LISTS.map(|name| {
         let list = image.topic_by_id(id).and_then(|it| it.configs.own(name));
         let list = list.unwrap_or_default();
-        let mut pairs = (list.split_terminator(',').map(pair)).collect::<Option<Pairs>>()?;
+        let mut pairs = parse_list(list)?;
         pairs.retain(|it| it.0 != legacy::MARKER);
         let is_recorded = || Undo::ThrottledReplicas(id).stored(image).is_some();
         (list.is_empty() || is_recorded() || format_list(&pairs, true) == list).then_some(pairs)
     });
     Some([leaders?, followers?])
+}
+
+fn parse_list(list: &str) -> Option<Pairs> {
+    let pair = |item: &str| {
+        let (partition, broker) = item.split_once(':')?;
+        Some((partition.parse::<u32>().ok()?, broker.parse::<u32>().ok()?))
+    };
+    list.split_terminator(',').map(pair).collect()
 }
 
 fn format_list(pairs: &Pairs, is_marked: bool) -> String {

@@ -138,9 +138,13 @@ pub(crate) fn disown(image: &Image, alter: &AlterConfigs) -> Result<Vec<Change>,
                 min_isr::check_edit(image, topic, lowering, alter)?;
             }
         }
-        // Some clients write back all of a topic's configs to change one.
+        // Some clients write back all of a topic's configs to change one, and Kafka's tool rewrites
+        // the lists of all moves in progress.
         let is_changed = |name: &str| {
-            given(name).is_some_and(|edit| topic.configs.own(name) != Some(edit.value.as_str()))
+            given(name).is_some_and(|edit| {
+                topic.configs.own(name) != Some(edit.value.as_str())
+                    && !throttle::lists_only_moves(image, topic.id, &edit.value)
+            })
         };
         if LISTS.into_iter().any(is_changed) {
             records.extend(Undo::ThrottledReplicas(topic.id).stored(image));

@@ -68,7 +68,13 @@ pub fn next_step(job: &MoveJob, observed: Observed<'_>) -> Step {
         return Step::Wait(Reason::Held);
     }
     let mut draft = Draft::new(job, observed);
-    for part in [Draft::settle, Draft::adopt, Draft::cancel, Draft::throttle] {
+    for part in [
+        Draft::settle,
+        Draft::adopt,
+        Draft::cancel,
+        Draft::keep_writable,
+        Draft::throttle,
+    ] {
         part(&mut draft);
         if draft.has_changes() {
             return draft.write();

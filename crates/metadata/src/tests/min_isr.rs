@@ -5,10 +5,11 @@ use dmq_ids::Rng;
 use super::fixtures::{Cluster, assigned, brokers, configure, delete, reassign, reassignment, set};
 use crate::kafka::tests::enable;
 use crate::min_isr::Guard;
+use crate::moves::{Goal, JobSpec, Move};
 use crate::undo::legacy;
 use crate::{
-    Command, ConfigAction, FeatureLevel, MIN_INSYNC_REPLICAS, Operation, PartitionState,
-    Transaction, min_isr,
+    Command, ConfigAction, EditMoveJob, FeatureLevel, MIN_INSYNC_REPLICAS, Operation,
+    PartitionState, Principal, Transaction, min_isr,
 };
 
 /// Creates the topic `t` in a cluster whose minimum is 2.
@@ -126,6 +127,28 @@ fn edit_of_a_lowered_minimum_is_kept_or_rejected() {
                 "{case}"
             );
             assert!(min_isr::lowerings(&cluster.image).is_empty(), "{case}");
+        }
+    }
+}
+
+#[test]
+fn higher_minimum_is_rejected_if_it_would_block_the_copy_of_a_job() {
+    for (level, has_job) in [(7, false), (8, true), (8, false)] {
+        let mut cluster = cluster_at(level, &[&[1, 2]]);
+        start(&mut cluster, 0, &[1, 3]);
+        if has_job {
+            let (mut job, key) = (
+                Box::<EditMoveJob>::default(),
+                cluster.partition("t", 0).key(),
+            );
+            job.edit.spec = Some(JobSpec::new(Principal::anonymous(), Goal::default()));
+            job.edit.run = vec![Move::new(key, brokers(&[1, 2]), brokers(&[1, 3]))];
+            cluster.expect(Command::EditMoveJob(job));
+        }
+        for (owner, value) in [("t", "2"), ("t", "3"), ("brokers/default", "3")] {
+            let alter = configure(owner, ConfigAction::Set, MIN_INSYNC_REPLICAS, value);
+            let is_rejected = value == "3" && (has_job || level == 7);
+            assert_eq!(alter.check_for(&cluster.image).is_err(), is_rejected);
         }
     }
 }

@@ -166,6 +166,15 @@ fn throttle_stays_ours_if_it_is_deleted_or_written_back() {
 }
 
 #[test]
+fn lists_stay_ours_when_kafkas_tool_rewrites_them() {
+    let mut cluster = cluster(8);
+    let moves = [0, 1].map(|number| start(&mut cluster, "a", number, 2));
+    cluster.expect(set("a", LISTS[1], "1:2,0:2"));
+    cluster.expect(set("brokers/2", RATES[1], "9000"));
+    assert_eq!(throttle::conflicts(&cluster.image, &moves), ["broker 2"]);
+}
+
+#[test]
 fn throttle_is_lifted_from_one_partition_of_a_topic() {
     for mut cluster in LEVELS.map(cluster) {
         let [first, second] = [0, 1].map(|number| start(&mut cluster, "a", number, 2));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{foreign_among, in_use, involved, needed_lists, own_lists};
+use super::{conflicts, in_use, own_lists};
 use crate::ids::PartitionId;
 use crate::image::Image;
 use crate::moves::{Goal, Jobs, Move};
@@ -125,8 +125,7 @@ fn throttled_partitions(image: &Image) -> BTreeSet<PartitionKey> {
 }
 
 fn check_conflicts(image: &Image, rate: u64, moves: &[Move]) -> Result<(), Rejection> {
-    let needed = needed_lists(image, moves);
-    let mut names = foreign_among(image, needed.keys().copied(), involved(&needed));
+    let mut names = conflicts(image, moves);
     if names.is_empty() {
         return Ok(());
     }

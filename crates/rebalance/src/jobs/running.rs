@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use dmq_metadata::moves::{EDIT_PAGES_MAX, JobId, JobState, Move, Slot};
 use dmq_metadata::{
-    BrokerId, Command, Image, LogTime, Operation, Partition, TopicId, Transaction, throttle,
+    BrokerId, Command, Image, LogTime, Operation, Partition, TopicId, Transaction, min_isr,
+    throttle,
 };
 
 use super::draft::{Draft, counted, listed, name, reassignment, unchanged};
@@ -169,6 +170,29 @@ impl Draft<'_> {
         }
     }
 
+    /// Lowers the minimum for a copy that was taken over, or that started just before it was raised.
+    pub(super) fn keep_writable(&mut self) {
+        let (job, image) = (self.job, self.image);
+        let mut guard = min_isr::Guard::new(image, &job.progress.grown);
+        for running in job.running() {
+            if let Some(row) = self.partition(running.partition)
+                && row.original().len() < image.min_insync_replicas(row.topic_id) as usize
+                && guard.lowers(row, row.target())
+                && (job.spec.accepts_lower_min_isr || !guard.weakens(row, row.target()))
+            {
+                let mut start = Self::new(job, self.observed);
+                start.reassign(row, row.target());
+                let mut write = start.transaction;
+                if min_isr::keep_writable(image, &mut write).is_ok() && write.then.len() > 1 {
+                    // The move has started already, so only the lowering is written.
+                    write.then.remove(0);
+                    self.transaction = write;
+                    return;
+                }
+            }
+        }
+    }
+
     /// Gives the running moves the job's throttle.
     pub(super) fn throttle(&mut self) {
         let (job, image) = (self.job, self.image);
@@ -187,6 +211,16 @@ impl Draft<'_> {
             }
             self.transaction.then.truncate(BATCH_MAX);
             self.progress.is_throttled = job.spec.throttle.is_some() && count <= BATCH_MAX;
+        } else if job.spec.throttle.is_some()
+            && let Some(first) = throttle::conflicts(image, job.running()).first()
+        {
+            self.note(format!(
+                "warning: another client has set a throttle on {first}, which applies instead of \
+                 the job's until it is removed."
+            ));
+            if self.progress.warnings != job.progress.warnings {
+                self.edit.progress = Some(self.progress.clone());
+            }
         }
     }
 }

@@ -12,7 +12,6 @@ use crate::min_isr;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
 use crate::topic::Topic;
-use crate::undo::legacy;
 
 impl AlterConfigs {
     /// Checks the names and values against the rules of this cluster. Call it before
@@ -31,11 +30,8 @@ impl AlterConfigs {
             self.check_without_kafka(image)?;
         }
         self.check_by(rules)?;
-        // `apply` checks this only for the records of level 8.
-        if let Some(topic) = self.topic(image).filter(|_| self.edits_min_isr())
-            && let Some(lowering) = legacy::lowerings(image).find(|it| it.topic == topic.id)
-        {
-            min_isr::check_edit(image, topic, Some(lowering), self)?;
+        if self.edits_min_isr() {
+            min_isr::admit_edit(image, self)?;
         }
         Ok(())
     }

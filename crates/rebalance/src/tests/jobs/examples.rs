@@ -252,3 +252,35 @@ fn wave_looks_only_so_far_ahead_while_copies_are_running() {
     assert_eq!(it.run(id), Some(Reason::Copies));
     assert_eq!(it.job(id).pending_count(), 5_008);
 }
+
+#[test]
+fn adopted_copy_is_made_writable() {
+    for level in [7, 8] {
+        let (mut it, partition) = (Controller::new(level, &[&[&[1]]]), key(0, 0));
+        assert!(it.reassign(partition, &[2]));
+        let id = it.submit(&targets(&[&[2]]), 1);
+        it.run(id);
+        assert_eq!(it.image.min_insync_replicas(partition.0), 1);
+        assert_eq!(it.finish(id), None);
+        assert_eq!(it.image.min_insync_replicas(partition.0), 2);
+    }
+}
+
+#[test]
+fn job_warns_when_another_client_replaces_its_throttle() {
+    let (mut it, mut asked) = (cluster(1), targets(&[&[1, 3]]));
+    asked.throttle = Some(5000);
+    let id = it.submit(&asked, 1);
+    it.run(id);
+    assert!(it.apply(Command::AlterConfigs(AlterConfigs {
+        resource: ConfigResource::Scope(Scope::Broker(Some(BrokerId(3)))),
+        edits: vec![ConfigEdit {
+            name: throttle::RATES[1].to_owned(),
+            action: ConfigAction::Set,
+            value: "9000".to_owned(),
+        }],
+    })));
+    it.run(id);
+    let warnings = it.job(id).progress.warnings.concat();
+    assert!(warnings.contains("a throttle on broker 3"), "{warnings}");
+}
