@@ -48,15 +48,18 @@ pub fn overflowing(
         let pool = &report.pools[at];
         let capacity = pool.space.capacity_bytes;
         let reserve = RESERVE_BYTES.clamp(capacity / 100, capacity / 20);
-        let room = pool.space.free_bytes.saturating_sub(reserve);
+        let horizon = (sizes.age_of(report) + REACTION + DELETE_DELAY).as_secs();
+        // Producers keep writing until a revert has freed anything.
+        let produced = pool.other_rate().saturating_mul(horizon);
+        let free = pool.space.free_bytes.saturating_sub(reserve);
+        let room = free.saturating_sub(produced);
         // Until then, a departure or retention may still make room.
-        let horizon = sizes.age_of(report) + REACTION + DELETE_DELAY;
-        if room > pool.fill_rate.saturating_mul(horizon.as_secs()) {
+        if room > 0 && free > pool.fill_rate.saturating_mul(horizon) {
             continue;
         }
         copies.retain(|(it, _)| !reverted.contains(&it.key()));
         let mut needed: u128 = copies.iter().map(|(_, rest)| u128::from(*rest)).sum();
-        // A source's size may be outdated, so no copy fits once the reserve is in use.
+        // A source's size may be outdated, so no copy fits once there is no room.
         copies.retain(|(it, rest)| (*rest > 0 || room == 0) && can_revert(image, it));
         copies.sort_by_key(|(it, rest)| (!is_owned(it.key()), Reverse(*rest)));
         for (copy, rest) in copies {

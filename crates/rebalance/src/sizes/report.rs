@@ -23,6 +23,7 @@ pub struct Report {
     pub(crate) assigned: ReplicaIndex,
     /// The broker's assigned replicas that were missing or out of sync, in order.
     pub(crate) incomplete: Vec<PartitionKey>,
+    broker: BrokerId,
     total_bytes: u64,
     /// In order, each with the position of its first replica in the other three lists.
     topics: Box<[(TopicId, u32)]>,
@@ -38,6 +39,19 @@ pub(crate) struct Pool {
     pub(crate) space: Space,
     /// The free bytes that it has lost per second since the previous report.
     pub(crate) fill_rate: u64,
+    /// The same without the growth of its copies, for the latest intervals.
+    other_rates: [u64; 8],
+}
+
+impl Pool {
+    /// Returns how fast producers and other writers fill it. A single burst can span two intervals,
+    /// so the highest two do not count.
+    pub(crate) fn other_rate(&self) -> u64 {
+        let mut rates = self.other_rates;
+        rates.sort_unstable();
+        let [steady @ .., _, _] = rates;
+        steady.into_iter().fold(0, u64::saturating_add) / steady.len() as u64
+    }
 }
 
 impl Report {
@@ -56,25 +70,53 @@ impl Report {
     /// Returns a report of all of a broker's replicas. `image` must predate the request. A forecast
     /// then only has to look at what was incomplete in it, or has changed since.
     pub fn of(found: LogDirs, image: &Image, broker: BrokerId) -> Self {
+        let assigned = image.partitions_on_any(&[broker]);
+        let keys: Vec<PartitionKey> = assigned.iter().map(|it| it.key()).collect();
+        Self::sample(found, image, broker, &keys)
+    }
+
+    /// Like [`Self::of`], for a request that asked only for `keys`, which are in order.
+    pub fn sample(found: LogDirs, image: &Image, broker: BrokerId, keys: &[PartitionKey]) -> Self {
         let mut report = Self::from(found);
-        let mut behind = image.partitions_on_any(&[broker]);
-        behind.retain(|it| !it.is_in_sync(broker) || report.replica(it.key()).is_none());
-        report.incomplete = behind.iter().map(|it| it.key()).collect();
-        report.assigned = image.replica_index();
+        let is_incomplete = |key: &PartitionKey| {
+            let partition = image.partition(key.0, key.1);
+            partition.is_some_and(|it| !it.is_in_sync(broker)) || report.replica(*key).is_none()
+        };
+        report.incomplete = keys.iter().copied().filter(is_incomplete).collect();
+        (report.broker, report.assigned) = (broker, image.replica_index());
         report
     }
 
     /// Records when the report was requested, and how fast the disks have filled since `previous`.
     pub fn stamp(&mut self, asked_at: Duration, previous: Option<&Self>) {
         self.asked_at = asked_at;
-        for pool in &mut self.pools {
-            let rate = previous.and_then(|previous| {
-                let before = previous.directories.get(pool.directories[0])?.space?;
-                let lost = before.free_bytes.saturating_sub(pool.space.free_bytes);
-                let elapsed = asked_at.saturating_sub(previous.asked_at).as_millis();
-                u64::try_from((u128::from(lost) * 1000).checked_div(elapsed)?).ok()
-            });
-            pool.fill_rate = rate.unwrap_or(0);
+        let Some(previous) = previous.filter(|it| it.space.and(self.space).is_some()) else {
+            return;
+        };
+        let elapsed = asked_at.saturating_sub(previous.asked_at).as_millis();
+        let rate = |bytes: u64| {
+            let rate = (u128::from(bytes) * 1000).checked_div(elapsed);
+            u64::try_from(rate.unwrap_or(0)).unwrap_or(u64::MAX)
+        };
+        // The last bytes of a copy that has ended would be mistaken for a producer's.
+        let changes = previous.assigned.changes_on(self.broker, &self.assigned);
+        let is_steady = changes.is_empty() && self.incomplete == previous.incomplete;
+        let mut copied = vec![0_u64; self.pools.len()];
+        for key in &self.incomplete {
+            if let Some((bytes, directory)) = self.replica(*key) {
+                let grown = bytes.saturating_sub(previous.replica_bytes(*key).unwrap_or(0));
+                let sum = &mut copied[self.pool_of(directory)];
+                *sum = sum.saturating_add(grown);
+            }
+        }
+        for (pool, copied) in self.pools.iter_mut().zip(copied) {
+            let before = &previous.pools[previous.pool_of(pool.directories[0])];
+            let lost = (before.space.free_bytes).saturating_sub(pool.space.free_bytes);
+            (pool.fill_rate, pool.other_rates) = (rate(lost), before.other_rates);
+            if is_steady {
+                pool.other_rates.rotate_right(1);
+                pool.other_rates[0] = rate(lost.saturating_sub(copied));
+            }
         }
     }
 
@@ -182,7 +224,7 @@ fn pools(directories: &[Directory]) -> Option<Vec<Pool>> {
             pools.push(Pool {
                 directories: vec![at],
                 space,
-                fill_rate: 0,
+                ..Pool::default()
             });
         }
     }

@@ -166,6 +166,57 @@ fn guard_reverts_a_copy_that_has_outgrown_its_reported_source() {
     assert_eq!(overflowing(&kafka.image, &kafka.sizes(), |_| true).len(), 1);
 }
 
+/// Ten copies share a throttle, and a reverted one keeps its space for a minute. The producer alone
+/// would fill 86% of the disk.
+#[test]
+fn guard_leaves_a_producer_room_until_reverted_copies_are_deleted() {
+    for (rate, throttle) in [(8, 4), (12, 4), (6, 3), (4, 2)] {
+        let mut kafka = Kafka::new(&[(1, vec![37; 10]), (2, vec![360])]);
+        for number in 0..10 {
+            kafka.reassign(number, &[2]);
+            kafka.disks[1].logs.push((number, 0));
+        }
+        let (mut sizes, mut reverted) = (kafka.sizes(), Vec::<(u64, u64)>::new());
+        for second in 0..200 {
+            let logs = &mut kafka.disks[1].logs;
+            logs[0].1 = (logs[0].1 + rate).min(774);
+            if let Some(copy) = logs[1..].iter_mut().min_by_key(|it| it.1) {
+                copy.1 = (copy.1 + throttle).min(37);
+            }
+            reverted.retain(|it| second <= it.0 + 60);
+            kafka.disks[1].other_bytes = reverted.iter().map(|it| it.1).sum();
+            assert!(kafka.disks[1].used() < CAPACITY, "{rate} B/s, {second} s");
+            sizes = kafka.sizes_after(&sizes);
+            for overflow in overflowing(&kafka.image, &sizes, |_| true) {
+                let number = overflow.partition.1.0;
+                kafka.reassign(number, &[]);
+                let deleted = kafka.disks[1].logs.extract_if(.., |it| it.0 == number);
+                reverted.extend(deleted.map(|it| (second, it.1)));
+            }
+        }
+    }
+}
+
+#[test]
+fn guard_mistakes_neither_copies_nor_a_burst_for_a_producer() {
+    let mut kafka = Kafka::new(&[(1, vec![20; 10]), (1, vec![400]), (2, vec![])]);
+    kafka.reassign(10, &[2]);
+    kafka.disks[2].logs.push((10, 0));
+    let mut sizes = kafka.sizes();
+    for second in 0..20 {
+        kafka.disks[2].logs[0].1 += 15;
+        if second < 10 {
+            kafka.reassign(second, &[2]);
+            kafka.set_isr(second, &[1, 2]);
+            kafka.disks[2].logs.push((second, 20));
+        } else if second < 12 {
+            kafka.disks[2].other_bytes += 80;
+        }
+        sizes = kafka.sizes_after(&sizes);
+        assert!(overflowing(&kafka.image, &sizes, |_| true).is_empty());
+    }
+}
+
 #[test]
 fn guard_never_drops_a_complete_replica() {
     for (level, in_sync, reverts) in [(6, 2, 0), (6, 3, 1), (5, 3, 0)] {

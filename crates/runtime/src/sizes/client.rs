@@ -105,8 +105,8 @@ impl Source for Client {
         let decode = move || {
             let read = log_dirs::read(version, &response, &question.image, question.broker.id);
             let found = read.map_err(|error| error.to_string());
-            found.map(|found| match question.only {
-                Some(_) => Report::from(found),
+            found.map(|found| match &question.only {
+                Some(keys) => Report::sample(found, &question.image, question.broker.id, keys),
                 None => Report::of(found, &question.image, question.broker.id),
             })
         };
