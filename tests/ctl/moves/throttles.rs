@@ -104,8 +104,7 @@ async fn interrupted_drain_is_shown_and_resumes_with_its_throttle() -> anyhow::R
 
     complete(&rest, "orders").await?;
     let left = [
-        "Broker 103 is cordoned and still has 2 replicas",
-        "`brokers drain 103`",
+        "(drain broker 103",
         "is paused with 2 moves left, throttled to 1.00 MB/s",
         "`jobs resume ",
     ];
@@ -117,6 +116,7 @@ async fn interrupted_drain_is_shown_and_resumes_with_its_throttle() -> anyhow::R
     assert!(!verdict.contains("throttle"), "{verdict}");
     let check: Value = serde_json::from_str(&shell.out("dmqctl check -o json || true")?)?;
     has(&check["notes"].to_string(), &left);
+    assert!(!check["notes"].to_string().contains("`brokers drain"));
     let reasons = check["reasons"].to_string();
     assert!(
         !reasons.contains("cordoned") && !reasons.contains("throttle"),

@@ -32,7 +32,11 @@ pub(super) fn warnings(jobs: &[Job], now_ms: u64) -> Vec<BrokerProblem> {
             })?,
         };
         let id = job.id;
-        let message = format!("job {id} ({}) {what}", job.description);
+        let message = format!(
+            "job {id} ({}) {}",
+            job.description,
+            what.trim_end_matches(':')
+        );
         Some(
             Moves
                 .finding(message, format!("jobs get {id}"))
@@ -47,14 +51,13 @@ pub(super) fn notes(mut jobs: Vec<Job>, image: &Image) -> Vec<BrokerProblem> {
     jobs.retain(|job| !job.state.is_finished());
     let mut notes: Vec<_> = jobs.iter().map(of_job).collect();
     for id in image.cordoned_brokers() {
-        let drains = |job: &Job| {
-            job.state != JobState::Paused && job.plan.brokers.iter().flatten().any(|it| *it == id.0)
-        };
+        let drains = |job: &Job| job.plan.brokers.iter().flatten().any(|it| *it == id.0);
         if image.has_replicas_on(id) && !jobs.iter().any(drains) {
             let replicas = counted(image.partitions_on_any(&[id]).len() as u64, "replica");
             let message = format!(
-                "Broker {id} is cordoned and still has {replicas}. Run `brokers drain {id}` to \
-                 move them, or `brokers uncordon {id}`."
+                "Broker {id} is cordoned and still has {replicas}. To continue a drain, repeat \
+                 `brokers drain {id}` with the same flags. To lift the cordon, run `brokers \
+                 uncordon {id}`."
             );
             notes.push(Moves.finding(message, "").about("broker", id));
         }
@@ -112,7 +115,7 @@ mod tests {
     #[test]
     fn failure_is_reported_until_it_expires_or_its_goal_is_retried() {
         let mut failed = job("rebalance", JobState::Failed);
-        failed.error = Some("no room".to_owned());
+        failed.error = Some("no room:\n  a:0".to_owned());
         let mut jobs = [job("drain", JobState::Completed), failed];
         let found = warnings(&jobs, FAILURE_REPORTED_MS).remove(0);
         assert_eq!(found.message, "job 7 (rebalance) has failed: no room");
