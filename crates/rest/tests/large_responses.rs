@@ -177,6 +177,8 @@ async fn drain_response(mut stream: TcpStream) -> usize {
 #[tokio::test]
 async fn large_cluster_response_is_streamed_with_bounded_memory() {
     let (address, _status, _stop) = served(image::with_topics(TOPICS, PARTITIONS)).await;
+    // The first request waits for the router and the OpenAPI document, which must not count.
+    drop(start_request(&address, "", "").await);
     let before = MEMORY.current_usage();
     MEMORY.reset_peak_usage();
 
