@@ -1158,6 +1158,8 @@ pub struct JobProgress {
     pub is_throttled: bool,
     #[prost(bool, tag = "13")]
     pub lacks_sizes: bool,
+    #[prost(uint32, tag = "14")]
+    pub exhausted_plans: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Move {

@@ -67,6 +67,8 @@ pub struct Progress {
     pub skipped: u64,
     /// How many plans in a row have started no move.
     pub fruitless_plans: u32,
+    /// How many plans have run out of moves without reaching the goal.
+    pub exhausted_plans: u32,
     pub failures: Vec<String>,
     pub warnings: Vec<String>,
     /// Why the job starts no more moves, and fails once its copies have ended.

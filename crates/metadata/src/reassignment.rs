@@ -114,27 +114,17 @@ pub fn awaited_brokers(image: &Image, partition: &Partition) -> impl Iterator<It
     })
 }
 
-impl WaitReason {
-    pub const fn as_str(self) -> &'static str {
-        self.code_and_text().0
-    }
-
-    const fn code_and_text(self) -> (&'static str, &'static str) {
-        match self {
-            Self::NoLeader => ("NO_LEADER", "no leader until it returns"),
-            Self::NotRegistered => ("NOT_REGISTERED", "not registered"),
-            Self::Fenced => ("FENCED", "fenced"),
-            Self::ShuttingDown => ("SHUTTING_DOWN", "shutting down"),
-            Self::Recovering => ("RECOVERING", "recovering from an unclean election"),
-            Self::OutOfSync => ("OUT_OF_SYNC", "existing replica out of sync"),
-            Self::CatchingUp => ("CATCHING_UP", "catching up"),
-        }
-    }
-}
-
 impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (_, text) = self.reason.code_and_text();
+        let text = match self.reason {
+            WaitReason::NoLeader => "no leader until it returns",
+            WaitReason::NotRegistered => "not registered",
+            WaitReason::Fenced => "fenced",
+            WaitReason::ShuttingDown => "shutting down",
+            WaitReason::Recovering => "recovering from an unclean election",
+            WaitReason::OutOfSync => "existing replica out of sync",
+            WaitReason::CatchingUp => "catching up",
+        };
         write!(f, "broker {} ({text})", self.broker_id)
     }
 }

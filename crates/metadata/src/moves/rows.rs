@@ -163,7 +163,7 @@ wire_struct! { Limits = JobLimits { wave_size, per_broker, max_disk_percent } }
 wire_struct! {
     Progress = JobProgress {
         completed, rejected, skipped, fruitless_plans, failures, warnings, error, grown,
-        avoided, completed_bytes, active_at, is_throttled, lacks_sizes,
+        avoided, completed_bytes, active_at, is_throttled, lacks_sizes, exhausted_plans,
     }
 }
 wire_struct! {

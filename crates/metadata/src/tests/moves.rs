@@ -131,6 +131,7 @@ pub(crate) fn example() -> (Box<EditMoveJob>, Reply) {
         active_at: LogTime(7),
         is_throttled: true,
         lacks_sizes: false,
+        exhausted_plans: 0,
     };
     let mut reverted = step(1);
     (reverted.reverts, reverted.not_before) = (1, LogTime(8));

@@ -7,17 +7,23 @@ use uuid::Uuid;
 use super::draft::{Draft, counted, listed, name};
 use super::{BATCH_MAX, Reason, Step};
 
-/// How many plans in a row may fail to start a move.
-const FRUITLESS_PLANS_MAX: u32 = 20;
+/// How many plans in a row may start no move, and how many may end short of the goal. Two goals
+/// could otherwise undo each other's moves forever.
+const PLANS_MAX: u32 = 20;
 
 impl Draft<'_> {
     pub(super) fn plan(self) -> Step {
-        if self.progress.fruitless_plans < FRUITLESS_PLANS_MAX {
+        if self
+            .progress
+            .fruitless_plans
+            .max(self.progress.exhausted_plans)
+            < PLANS_MAX
+        {
             return Step::Plan;
         }
         self.fail(format!(
-            "no move could start after {FRUITLESS_PLANS_MAX} plans; check whether another client \
-             is reassigning the same partitions"
+            "the goal was not reached after {PLANS_MAX} plans; check whether another job or \
+             client is reassigning the same partitions"
         ))
     }
 

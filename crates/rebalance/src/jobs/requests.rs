@@ -88,6 +88,7 @@ pub fn plan_again(job: &MoveJob, observed: Observed<'_>) -> Vec<Command> {
         }
     }
     draft.progress.fruitless_plans += 1;
+    draft.progress.exhausted_plans += u32::from(job.pending_count() == 0);
     draft.edit.progress = Some(with_plan(draft.progress, &plan, observed));
     // An interrupted submission may not have got as far as its cordons.
     let cordons = if job.is_loading {

@@ -284,3 +284,21 @@ fn job_warns_when_another_client_replaces_its_throttle() {
     let warnings = it.job(id).progress.warnings.concat();
     assert!(warnings.contains("a throttle on broker 3"), "{warnings}");
 }
+
+#[test]
+fn drain_gives_up_if_its_moves_keep_being_undone() {
+    let mut it = cluster(1);
+    let id = it.submit(&request(GoalKind::Drain, &[1]), 1);
+    it.apply(Command::SetCordon(SetCordon {
+        broker_id: BrokerId(1),
+        cordoned: false,
+    }));
+    for _ in 0..=20 {
+        assert_eq!(it.run(id), Some(Reason::Copies));
+        it.catch_up(key(0, 0));
+        assert!(it.commit(it.decide(id).unwrap()));
+        assert!(it.reassign(key(0, 0), &[1, 2]));
+        it.catch_up(key(0, 0));
+    }
+    assert!(it.finish(id).unwrap().contains("after 20 plans"));
+}
