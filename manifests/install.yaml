@@ -1201,7 +1201,7 @@ spec:
                   reason: FieldValueInvalid
                   rule: "!has(self.digest) || self.digest.matches('^sha256:[a-f0-9]{64}$')"
               kafka:
-                description: Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the defaults. The brokers' settings are published in the ConfigMap and the Secret `<name>-kafka`. Requires version 0.2.0 and feature level 6. Adding this field triggers a rolling restart, and it cannot be removed.
+                description: Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the defaults. The brokers' settings are published in the ConfigMap and the Secret `<name>-kafka`. Requires feature level 6. Adding this field triggers a rolling restart, and it cannot be removed.
                 properties:
                   allowEveryoneIfNoAclFound:
                     default: false
