@@ -101,6 +101,15 @@ impl<'a> Draft<'a> {
         });
     }
 
+    /// Remembers that the job's own increase makes a topic uneven. One that passed only by consent
+    /// may have been uneven before.
+    pub(super) fn record_growth(&mut self, row: &Partition, to: &[BrokerId]) {
+        let grows = to.len() > row.original().len() && !self.job.spec.accepts_lower_min_isr;
+        if grows && !self.progress.grown.contains(&row.topic_id) {
+            self.progress.grown.push(row.topic_id);
+        }
+    }
+
     pub(super) fn complete(&mut self, done: &Move, row: &Partition) {
         let bytes = self.observed.sizes.partition_bytes(row).unwrap_or(0);
         self.progress.fruitless_plans = 0;

@@ -5,10 +5,12 @@
 use std::collections::BTreeSet;
 
 use dmq_metadata::moves::{
-    CheckKind, GoalKind, JobEdit, JobId, JobSpec, JobState, Jobs, Move, MoveJob, Progress,
-    check_budget,
+    CheckKind, EDIT_MOVES_MAX, GoalKind, JobEdit, JobId, JobSpec, JobState, Jobs, Move, MoveJob,
+    Progress, check_budget,
 };
-use dmq_metadata::{Command, Image, Rejection, RejectionCode, SetCordon, Transaction, throttle};
+use dmq_metadata::{
+    Command, Image, PartitionKey, Rejection, RejectionCode, SetCordon, Transaction, throttle,
+};
 use uuid::Uuid;
 
 use super::Observed;
@@ -34,7 +36,7 @@ pub fn submit(
     let earlier = jobs.iter().rfind(|it| it.spec.goal == spec.goal);
     let resumed = earlier.filter(|it| matches!(it.state, JobState::Running | JobState::Paused));
     let id = resumed.map_or(new_id, |it| it.id);
-    let moves = pending(&spec, resumed, plan, image);
+    let moves = pending(&spec, resumed.filter(|it| !it.is_stale), plan, image);
     check_budget(image, id, &moves, budget)?;
     let mut progress = Progress::default();
     if let Some(job) = resumed {
@@ -53,6 +55,7 @@ pub fn submit(
     let first = JobEdit {
         id,
         spec: Some(spec),
+        settle: forgotten(resumed.filter(|it| it.is_stale)),
         state: Some(JobState::Running),
         progress: Some(with_plan(progress, plan, observed)),
         ..JobEdit::default()
@@ -112,6 +115,7 @@ pub fn set_state(job: &MoveJob, state: JobState) -> Command {
         revision: None,
         state: Some(state),
         is_loading: plans_again.then_some(true),
+        settle: forgotten(plans_again.then_some(job)),
         ..job.edit()
     };
     command(edit, Transaction::default())
@@ -137,6 +141,15 @@ pub fn rejected(job: &MoveJob, rejection: &Rejection) -> Option<Command> {
         edit.progress.insert(job.progress.clone()).error = Some(error);
         command(edit, Transaction::default())
     })
+}
+
+/// A recovery may have ended a stale job's moves. Its new plan adopts those that still run.
+fn forgotten(stale: Option<&MoveJob>) -> Vec<PartitionKey> {
+    let running = stale.into_iter().flat_map(MoveJob::running);
+    running
+        .map(|it| it.partition)
+        .take(EDIT_MOVES_MAX)
+        .collect()
 }
 
 fn check_accepted(spec: &JobSpec, plan: &Assessment) -> Result<(), Rejection> {

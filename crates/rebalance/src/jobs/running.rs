@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dmq_metadata::moves::{EDIT_PAGES_MAX, JobId, JobState, Move, Slot};
+use dmq_metadata::moves::{EDIT_PAGES_MAX, GoalKind, JobId, JobState, Move, Slot};
 use dmq_metadata::{
     BrokerId, Command, Image, LogTime, Operation, Partition, TopicId, Transaction, min_isr,
     throttle,
@@ -133,6 +133,12 @@ impl Draft<'_> {
         if free.is_empty() || job.spec.goal.only_reorders() {
             return;
         }
+        // A drain or rebalance may adopt an increase too, but that does not make it its own.
+        let may_grow = matches!(
+            job.spec.goal.kind,
+            GoalKind::ReplicationFactor | GoalKind::File
+        );
+        let mut guard = min_isr::Guard::new(image, &[]);
         for (slot, planned) in job.pending() {
             if let Some(row) = free.get(&planned.partition)
                 && row.target() == planned.to
@@ -143,6 +149,9 @@ impl Draft<'_> {
                 self.edit.take.push(slot);
                 self.run(planned, row);
                 self.progress.is_throttled = false;
+                if may_grow && guard.lowers(row, &planned.to) && !guard.weakens(row, &planned.to) {
+                    self.record_growth(row, &planned.to);
+                }
             }
         }
     }

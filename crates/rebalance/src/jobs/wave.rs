@@ -239,11 +239,8 @@ impl Wave<'_> {
             let partition = name(image, copy.partition);
             return Err(Obstacle::Wait(Reason::Disk { partition, wait }));
         }
-        let grown = &mut self.draft.progress.grown;
-        // A topic that passed only by consent may have been uneven before.
-        let grows = lowers && copy.to.len() > copy.from.len() && !spec.accepts_lower_min_isr;
-        if grows && !grown.contains(&row.topic_id) {
-            grown.push(row.topic_id);
+        if lowers {
+            self.draft.record_growth(row, &copy.to);
         }
         self.usage.add(copy);
         self.cost += cost;

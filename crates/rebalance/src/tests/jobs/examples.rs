@@ -302,3 +302,34 @@ fn drain_gives_up_if_its_moves_keep_being_undone() {
     }
     assert!(it.finish(id).unwrap().contains("after 20 plans"));
 }
+
+#[test]
+fn increase_continues_after_adopting_the_copy_of_a_lost_job() {
+    let mut it = Controller::new(7, &[&[&[1], &[2], &[3]]]);
+    let mut asked = request(GoalKind::ReplicationFactor, &[]);
+    asked.goal.replication_factor = 2;
+    let lost = it.submit(&asked, 1);
+    it.run(lost);
+    it.memory = Jobs::default();
+    let id = it.submit(&asked, 1);
+    assert_eq!(it.finish(id), None);
+    assert_eq!(it.job(id).progress.completed, 3);
+}
+
+#[test]
+fn restored_job_resumes_although_its_move_was_abandoned() {
+    for submits_again in [false, true] {
+        let (mut it, drain) = (cluster(2), request(GoalKind::Drain, &[1]));
+        let id = it.submit(&drain, 2);
+        it.run(id);
+        start_new_history_at(&mut it.image, LogIndex(1_000)).unwrap();
+        assert!(it.reassign(key(0, 0), &[]));
+        if submits_again {
+            assert_eq!(it.submit(&drain, 2), id);
+        } else {
+            it.set_state(id, JobState::Running);
+        }
+        assert_eq!(it.finish(id), None);
+        assert_eq!(it.job(id).progress.completed, 2);
+    }
+}
