@@ -134,7 +134,7 @@ impl User<'_> {
                     "fenced; see `kubectl dmq brokers list`",
                 ];
                 Ok((parts.iter().all(|part| screen.contains(part))
-                    && screen.matches('%').count() == 3)
+                    && screen.matches("% ").count() == 3)
                     .then_some(screen))
             },
         )?;
