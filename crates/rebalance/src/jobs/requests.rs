@@ -36,7 +36,7 @@ pub fn submit(
     let earlier = jobs.iter().rfind(|it| it.spec.goal == spec.goal);
     let resumed = earlier.filter(|it| matches!(it.state, JobState::Running | JobState::Paused));
     let id = resumed.map_or(new_id, |it| it.id);
-    let moves = pending(&spec, resumed.filter(|it| !it.is_stale), plan, image);
+    let moves = pending(&spec, resumed, plan, image);
     check_budget(image, id, &moves, budget)?;
     let mut progress = Progress::default();
     if let Some(job) = resumed {
@@ -55,7 +55,7 @@ pub fn submit(
     let first = JobEdit {
         id,
         spec: Some(spec),
-        settle: forgotten(resumed.filter(|it| it.is_stale)),
+        settle: abandoned(resumed, image),
         state: Some(JobState::Running),
         progress: Some(with_plan(progress, plan, observed)),
         ..JobEdit::default()
@@ -108,14 +108,14 @@ pub fn plan_again(job: &MoveJob, observed: Observed<'_>) -> Vec<Command> {
 }
 
 /// Pauses, resumes or cancels a job, whatever step it is taking.
-pub fn set_state(job: &MoveJob, state: JobState) -> Command {
+pub fn set_state(job: &MoveJob, state: JobState, image: &Image) -> Command {
     let plans_again =
         job.is_stale && state == JobState::Running && job.spec.goal.kind != GoalKind::File;
     let edit = JobEdit {
         revision: None,
         state: Some(state),
         is_loading: plans_again.then_some(true),
-        settle: forgotten(plans_again.then_some(job)),
+        settle: abandoned(plans_again.then_some(job), image),
         ..job.edit()
     };
     command(edit, Transaction::default())
@@ -143,13 +143,21 @@ pub fn rejected(job: &MoveJob, rejection: &Rejection) -> Option<Command> {
     })
 }
 
-/// A recovery may have ended a stale job's moves. Its new plan adopts those that still run.
-fn forgotten(stale: Option<&MoveJob>) -> Vec<PartitionKey> {
-    let running = stale.into_iter().flat_map(MoveJob::running);
-    running
+/// Returns the moves of a stale job that a recovery has abandoned. They must not count as another
+/// client's cancellation.
+fn abandoned(job: Option<&MoveJob>, image: &Image) -> Vec<PartitionKey> {
+    let stale = job.into_iter().filter(|it| it.is_stale);
+    stale
+        .flat_map(MoveJob::running)
+        .filter(|it| is_abandoned(it, image))
         .map(|it| it.partition)
         .take(EDIT_MOVES_MAX)
         .collect()
+}
+
+fn is_abandoned(running: &Move, image: &Image) -> bool {
+    let row = image.partition(running.partition.0, running.partition.1);
+    row.is_none_or(|row| row.target() != running.to)
 }
 
 fn check_accepted(spec: &JobSpec, plan: &Assessment) -> Result<(), Rejection> {
@@ -188,9 +196,11 @@ fn with_plan(progress: Progress, plan: &Assessment, observed: Observed<'_>) -> P
 /// that the job adopts or awaits them. So do the entries of a file that only lack their election.
 fn pending(spec: &JobSpec, job: Option<&MoveJob>, plan: &Assessment, image: &Image) -> Vec<Move> {
     let mut known: BTreeSet<_> = plan.moves.iter().map(|it| it.partition.key()).collect();
+    let is_stale = job.is_some_and(|it| it.is_stale);
     known.extend(
         job.into_iter()
             .flat_map(MoveJob::running)
+            .filter(|it| !(is_stale && is_abandoned(it, image)))
             .map(|it| it.partition),
     );
     let covered = (image.moving_partitions())

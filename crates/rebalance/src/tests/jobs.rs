@@ -267,7 +267,7 @@ impl Controller {
     }
 
     fn set_state(&mut self, id: JobId, state: JobState) {
-        let command = jobs::set_state(self.job(id), state);
+        let command = jobs::set_state(self.job(id), state, &self.image);
         self.commit(vec![command]);
     }
 

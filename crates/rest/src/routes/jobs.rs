@@ -257,7 +257,7 @@ fn edits(
         )?;
     }
     Ok(vec![match wanted {
-        Some(state) => set_state(job, state),
+        Some(state) => set_state(job, state, observed.image),
         None => set_throttle(job, update.throttle, observed),
     }])
 }

@@ -279,7 +279,7 @@ fn interfere(image: &Image, is_chaos: bool, rng: &mut Rng) -> Option<Command> {
             _ => None,
         };
         if let Some(state) = state {
-            return Some(jobs::set_state(job, state));
+            return Some(jobs::set_state(job, state, image));
         }
     }
     let moving: Vec<_> = image.moving_partitions().collect();

@@ -324,6 +324,7 @@ fn restored_job_resumes_although_its_move_was_abandoned() {
         it.run(id);
         start_new_history_at(&mut it.image, LogIndex(1_000)).unwrap();
         assert!(it.reassign(key(0, 0), &[]));
+        it.catch_up(key(0, 1));
         if submits_again {
             assert_eq!(it.submit(&drain, 2), id);
         } else {
