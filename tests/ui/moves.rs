@@ -40,7 +40,7 @@ async fn web_ui_lists_a_job_with_what_it_waits_for() -> anyhow::Result<()> {
     let plan =
         json!({"goal": "DRAIN", "brokers": [101], "topics": ["audit"], "throttle": 1_000_000});
     let request = json!({"plan": plan});
-    let mut job = quorum.post("/move-jobs", &request).await?;
+    let mut job = rest.post("/move-jobs", &request).await?.success()?.json;
     let running = format!("running\t{}\t0 of 1", job["owner"].as_str().unwrap());
     for part in [running.as_str(), "1.00 MB/s", "broker 103 (catching up)"] {
         wait_for_text(&browser, "#jobs tbody", part).await?;
