@@ -236,7 +236,7 @@ fn involved(lists: &ListsByTopic) -> BTreeSet<BrokerId> {
     pairs.map(|pair| BrokerId(pair.1)).collect()
 }
 
-/// Returns the entries of the partitions that are moving, whoever moves them.
+/// Returns the entries of the partitions that any job or client is moving.
 fn in_use(image: &Image, topic: TopicId, lists: &[Pairs; 2]) -> [Pairs; 2] {
     filtered(lists, |number| is_moving(image, topic, number))
 }

@@ -176,7 +176,7 @@ impl JobRunner {
         outcome
     }
 
-    /// Reverts the copies that are about to fill a disk, whoever started them.
+    /// Reverts the copies that are about to fill a disk, including those of other tools.
     async fn guard_disks(&self) {
         while self.sizes.is_enabled() {
             sleep(GUARD_INTERVAL).await;
