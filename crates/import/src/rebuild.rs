@@ -103,7 +103,7 @@ impl Rebuild<'_> {
         let image = &cluster.image;
         check_complete(&chosen, image)?;
         lines.push(contents(&cluster));
-        lines.extend(report::unsent(image, backup));
+        lines.extend(report::unsent(image, backup, &cluster.past_copies));
         if let Some(backup) = backup.filter(|it| it.serves_kafka() && newer_backup.is_none()) {
             let losses = Losses::between(image, backup);
             lines.push(format!("restoring the backup instead would cost:{losses}"));

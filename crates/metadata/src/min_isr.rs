@@ -7,7 +7,7 @@
 
 mod guard;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::guard::{Guard, WEAKENS, check_others};
 use crate::command::{AlterConfigs, Comparison, Operation, Relation, Subject, Transaction};
@@ -111,9 +111,16 @@ pub fn intended(partition: &Partition, configured: u32) -> u32 {
     configured.min(original_count(partition))
 }
 
+/// The copies in a broker's metadata log, as their topic and the number of replicas before them.
+pub type PastCopies = BTreeSet<(TopicId, u32)>;
+
 /// Returns the topics of a rebuilt image whose minimum a move may have lowered. Brokers see the
 /// value, but not the record of the previous one.
-pub fn possibly_lowered<'a>(image: &'a Image, backup: Option<&Image>) -> Vec<&'a Topic> {
+pub fn possibly_lowered<'a>(
+    image: &'a Image,
+    backup: Option<&Image>,
+    past: &PastCopies,
+) -> Vec<&'a Topic> {
     let known = lowerings(image);
     let is_suspect = |topic: &&Topic| {
         let (id, Some(value)) = (topic.id, own_value(topic)) else {
@@ -129,6 +136,7 @@ pub fn possibly_lowered<'a>(image: &'a Image, backup: Option<&Image>) -> Vec<&'a
         };
         let is_known = known.get(&id).is_some_and(|it| it.is_in_effect(topic));
         backup.is_some_and(|it| Undo::UnverifiedMinIsr(id).stored(it).is_some())
+            || (!is_known && past.contains(&(id, value)))
             || (!is_known && (fits(image) || backup.is_some_and(fits)) && has_moved())
     };
     image.topics().map(|it| &**it).filter(is_suspect).collect()

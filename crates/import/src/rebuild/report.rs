@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use dmq_metadata::min_isr::PastCopies;
 use dmq_metadata::{BrokerId, ConfigSpec, Image, MIN_INSYNC_REPLICAS, Scope, min_isr, throttle};
 use jiff::Timestamp;
 
@@ -115,7 +116,7 @@ pub(super) fn choice(histories: &[Candidate]) -> String {
 }
 
 /// Says where the state that brokers are never sent has come from.
-pub(super) fn unsent(image: &Image, backup: Option<&Image>) -> Vec<String> {
+pub(super) fn unsent(image: &Image, backup: Option<&Image>, past: &PastCopies) -> Vec<String> {
     let defaults = Scope::Broker(None);
     let configs = ConfigSpec::controller_configs();
     let configs = configs.filter_map(|spec| Some((spec, image.setting(&defaults, spec.name)?)));
@@ -164,18 +165,18 @@ pub(super) fn unsent(image: &Image, backup: Option<&Image>) -> Vec<String> {
             image.feature_level()
         ),
     ];
-    lines.extend(moves(image, backup));
+    lines.extend(moves(image, backup, past));
     lines
 }
 
-fn moves(image: &Image, backup: Option<&Image>) -> Vec<String> {
+fn moves(image: &Image, backup: Option<&Image>, past: &PastCopies) -> Vec<String> {
     let mut lines = Vec::new();
     if image.moving_partitions().next().is_some() {
         let line = "warning: the reassignments continue without their jobs, and cancelling one \
                     may change its preferred leader";
         lines.push(line.to_owned());
     }
-    let lowered = min_isr::possibly_lowered(image, backup);
+    let lowered = min_isr::possibly_lowered(image, backup, past);
     if !lowered.is_empty() {
         lines.push(format!(
             "warning: a move may have lowered {MIN_INSYNC_REPLICAS} of these topics, so set it \

@@ -86,6 +86,27 @@ fn lowered_minimum_is_restored_from_the_backup_or_reported_until_it_is_set() {
 }
 
 #[test]
+fn minimum_is_reported_if_its_unthrottled_copy_ended_just_before_the_loss() {
+    let mut quorum = Quorum::of(moving().1);
+    let mut start = Transaction {
+        then: vec![reassign(vec![BrokerId(2)])],
+        ..Transaction::default()
+    };
+    min_isr::keep_writable(&quorum.image, &mut start).unwrap();
+    quorum.run(Command::Transaction(start));
+    quorum.run(reassign(Vec::new()).into());
+    let Rebuilt { cluster, report } = Copies::of_all(&quorum).rebuild();
+    assert!(report.contains("has ended: single"), "{report}");
+    assert_eq!(min_isr::unverified(&cluster.image).len(), 1);
+
+    for transaction in min_isr::due(&quorum.image) {
+        quorum.run(Command::Transaction(transaction));
+    }
+    let rebuilt = Copies::of_all(&quorum).rebuild();
+    assert!(min_isr::unverified(&rebuilt.cluster.image).is_empty());
+}
+
+#[test]
 fn export_reports_the_job_the_lowered_minimum_and_the_throttle() {
     let (mut quorum, mut submit) = (moving().0, Box::<EditMoveJob>::default());
     submit.edit.id = JobId(7);

@@ -7,6 +7,7 @@ use dmq_metadata::kafka::METADATA_VERSION;
 use dmq_metadata::kafka::import::{
     Builder, Lineage, Origin, Session, check_config, is_static_in_kraft,
 };
+use dmq_metadata::min_isr::PastCopies;
 use dmq_metadata::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, Image, MIN_INSYNC_REPLICAS, Rejection,
     ResourceName, Scope, Term, WallTime,
@@ -52,6 +53,7 @@ pub struct ImportedCluster {
     pub left_behind: BTreeMap<String, usize>,
     /// The controller configs that were set because a topic or group needs them, as `name=value`.
     pub adjusted_configs: Vec<String>,
+    pub past_copies: PastCopies,
 }
 
 struct Conversion {
@@ -82,9 +84,9 @@ impl Replay {
             backup.map_or(Ok(()), |backup| builder.inherit_controller_configs(backup))?;
             Ok(builder)
         })?;
-        let builder = &mut conversion.builder;
+        let (builder, past) = (&mut conversion.builder, &conversion.state.past_copies);
         let result = backup.map_or(Ok(()), |backup| builder.inherit(backup));
-        let result = result.and_then(|()| builder.hold(lineage, backup));
+        let result = result.and_then(|()| builder.hold(lineage, backup, past));
         conversion.check(Fix::Config, "the rebuilt cluster", result);
         conversion.finish()
     }
@@ -142,6 +144,7 @@ impl Conversion {
                 next_producer_id: self.state.next_producer_id,
                 left_behind: self.left_behind,
                 adjusted_configs,
+                past_copies: self.state.past_copies,
             }),
             Err(rejection) if self.problems.is_empty() => {
                 self.problems.add(Fix::Config, &rejection.message);

@@ -97,6 +97,12 @@ impl PartitionRow {
         Ok(())
     }
 
+    /// Returns the number of replicas before the copy in progress, if there is one.
+    pub(super) fn copied_from(&self) -> Option<u32> {
+        let count = self.replicas.len().checked_sub(self.adding.len())?;
+        (count.try_into().ok()).filter(|_| !self.adding.is_empty())
+    }
+
     /// Applies a `ClearElrRecord`, which counts as a change only if there is something to clear.
     pub(super) fn clear_eligible(&mut self) {
         if !self.eligible.is_empty() || !self.last_known.is_empty() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use dmq_metadata::kafka::{Acl, ScramCredential};
+use dmq_metadata::min_isr::PastCopies;
 use dmq_metadata::{BrokerId, TopicId};
 use uuid::Uuid;
 
@@ -37,6 +38,7 @@ pub(super) struct State {
     /// The owner of each delegation token.
     pub(super) tokens: BTreeMap<String, String>,
     pub(super) controllers: BTreeMap<i32, Box<[Endpoint]>>,
+    pub(super) past_copies: PastCopies,
     pub(super) next_producer_id: u64,
     pub(super) zookeeper_migration: i8,
 }
@@ -56,14 +58,19 @@ impl State {
                 self.topic_ids.remove(&topic.name);
                 self.configs.remove(&(TOPIC, topic.name));
             }
-            Record::Partition(topic, number, row) => {
-                let topic = self.topics.get_mut(&topic).ok_or(NO_TOPIC)?;
+            Record::Partition(id, number, row) => {
+                let topic = self.topics.get_mut(&id).ok_or(NO_TOPIC)?;
+                self.past_copies
+                    .extend(row.copied_from().map(|it| (id, it)));
                 topic.partitions.insert(number, row);
             }
-            Record::ChangePartition(topic, number, change) => {
-                let topic = self.topics.get_mut(&topic).ok_or(NO_TOPIC)?;
+            Record::ChangePartition(id, number, change) => {
+                let topic = self.topics.get_mut(&id).ok_or(NO_TOPIC)?;
                 let row = topic.partitions.get_mut(&number);
-                row.ok_or("its partition does not exist")?.merge(*change)?;
+                let row = row.ok_or("its partition does not exist")?;
+                row.merge(*change)?;
+                self.past_copies
+                    .extend(row.copied_from().map(|it| (id, it)));
             }
             Record::ClearEligible(name) if name.is_empty() => {
                 self.topics.values_mut().for_each(TopicRow::clear_eligible);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::{Builder, Origin};
 use crate::config::REMOTE_STORAGE;
 use crate::kafka::{Hold, HoldCause, holds, lost_offsets, property_value_at, topic_configs};
+use crate::min_isr::PastCopies;
 use crate::undo::Undo;
 use crate::{
     Broker, BrokerId, Change, DirectoryId, FeatureLevel, Image, PARTITION_EPOCH_GAP, Partition,
@@ -66,7 +67,12 @@ impl Builder {
     }
 
     /// Holds every broker that is not known to be behind the state. Call it last.
-    pub fn hold(&mut self, lineage: &Lineage, backup: Option<&Image>) -> Result<(), Rejection> {
+    pub fn hold(
+        &mut self,
+        lineage: &Lineage,
+        backup: Option<&Image>,
+        past: &PastCopies,
+    ) -> Result<(), Rejection> {
         self.level_max = lineage.level_max.unwrap_or(self.level_max);
         let (end, ancestors) = (self.end_offset, &lineage.ancestors);
         let ends: Vec<u64> = lineage.abandoned.iter().map(|it| it.1).collect();
@@ -75,7 +81,7 @@ impl Builder {
         if self.level() >= FeatureLevel::LONGEST_LOG {
             self.image
                 .update(lost_offsets::abandon(end, &ends).as_slice())?;
-            self.record_minimums(backup)?;
+            self.record_minimums(backup, past)?;
             // Only now is it known that the nodes can store demotions.
             for id in backup.into_iter().flat_map(Image::demoted_brokers) {
                 let row = self.image.broker(id).map(|_| Property {
@@ -92,7 +98,11 @@ impl Builder {
 
     /// Takes the lowerings that are still in effect from the backup, and marks the other minimums
     /// that a move may have lowered.
-    fn record_minimums(&mut self, backup: Option<&Image>) -> Result<(), Rejection> {
+    fn record_minimums(
+        &mut self,
+        backup: Option<&Image>,
+        past: &PastCopies,
+    ) -> Result<(), Rejection> {
         let put = |undo: Undo| Change::PutProperty(Arc::new(undo.row()));
         for (id, lowering) in backup.map(min_isr::lowerings).unwrap_or_default() {
             let topic = self.image.topic_by_id(id);
@@ -100,7 +110,7 @@ impl Builder {
                 self.image.update(&[put(Undo::MinIsr(lowering))])?;
             }
         }
-        let topics = min_isr::possibly_lowered(&self.image, backup).into_iter();
+        let topics = min_isr::possibly_lowered(&self.image, backup, past).into_iter();
         let marks: Vec<Change> = topics
             .map(|it| put(Undo::UnverifiedMinIsr(it.id)))
             .collect();
