@@ -17,10 +17,11 @@ const RUN_WITH_LIMITS: &str =
 const TRIES: [(&str, &str); 2] = [("walker", "20000"), ("sim", "60")];
 
 /// Packages and randomised tests, fastest first.
-const QUICK_FIRST: [&str; 10] = [
+const QUICK_FIRST: [&str; 11] = [
     "raft",
     "metadata",
     "rebalance",
+    "detector",
     "replica",
     "log",
     "store",

@@ -1,0 +1,3 @@
+//! Decides from observations whether a broker has crashed or stalled.
+//!
+//! This crate has no I/O or clock. A time is a `Duration` since an origin that the caller chooses.
