@@ -87,10 +87,12 @@ public class Driver {
             case "migration-state" -> { return Migration.state(); }
             case "migration-login" -> Migration.login(words[1]);
             case "start-reassignment" -> Tools.startReassignment(admin, words[1], words[2]);
-            case "load-start" -> loads.put(words[1], load = new Load(words[1]));
+            case "load-start" -> loads.put(words[1],
+                load = new Load(words[1], Arrays.copyOfRange(words, 2, words.length)));
             case "load-select" -> load = loads.get(words[1]);
             case "load-fill" -> load.fill(Integer.parseInt(words[1]), Integer.parseInt(words[2]));
             case "load-progress" -> load.awaitProgress();
+            case "load-stall" -> { return load.takeStall(); }
             case "load-verify" -> { return load.verify(); }
             case "load-finish" -> { return load.finish(); }
             case "writers-start" ->
@@ -698,11 +700,13 @@ public class Driver {
         final AtomicLongArray lastConsumed;
         /** How many more records of each partition get the padding as their key. */
         final AtomicLongArray toPad;
+        final AtomicLong longestWriteNanos = new AtomicLong();
         final Queue<String> problems = new ConcurrentLinkedQueue<>();
         final List<Future<?>> workers;
         volatile boolean running = true;
 
-        Load(String topic) throws Exception {
+        /** `configs` are "key=value" pairs for the producer. */
+        Load(String topic, String[] configs) throws Exception {
             this.topic = topic;
             var consumer = Clients.assigned(topic, "read_uncommitted");
             partitions = consumer.assignment().size();
@@ -711,21 +715,26 @@ public class Driver {
             toPad = new AtomicLongArray(partitions);
             ExecutorService threads = Executors.newCachedThreadPool();
             workers = List.of(
-                threads.submit(this::produce), threads.submit(() -> follow(consumer)));
+                threads.submit(() -> produce(configs)), threads.submit(() -> follow(consumer)));
         }
 
-        Void produce() throws InterruptedException {
+        Void produce(String[] configs) throws InterruptedException {
             // Short requests notice a paused broker quickly. A record is retried until it succeeds.
-            try (var producer = new KafkaProducer<String, String>(client("acks", "all",
-                    "request.timeout.ms", "5000", "delivery.timeout.ms", "3600000",
-                    "max.block.ms", "3600000"))) {
+            var config = client("acks", "all", "request.timeout.ms", "5000",
+                "delivery.timeout.ms", "3600000", "max.block.ms", "3600000");
+            for (String pair : configs) config.put(pair.split("=")[0], pair.split("=")[1]);
+            try (var producer = new KafkaProducer<String, String>(config)) {
                 while (running) {
                     long number = next.getAndIncrement();
                     int partition = (int) (number % partitions);
                     boolean isPadded = toPad.getAndUpdate(partition, it -> Math.max(0, it - 1)) > 0;
                     var record = new ProducerRecord<String, String>(
                         topic, partition, isPadded ? PADDING : null, String.valueOf(number));
-                    producer.send(record, (written, error) -> acknowledge(number, written, error));
+                    long sent = System.nanoTime();
+                    producer.send(record, (written, error) -> {
+                        longestWriteNanos.accumulateAndGet(System.nanoTime() - sent, Math::max);
+                        acknowledge(number, written, error);
+                    });
                     if (number % partitions == 0) Thread.sleep(100);
                 }
             }
@@ -783,6 +792,20 @@ public class Driver {
                     .filter(it -> Math.min(lastAcknowledged.get(it), lastConsumed.get(it)) < goal)
                     .boxed().toList();
             });
+        }
+
+        /**
+         * Waits until every partition has acknowledged a record sent from now on. Returns the
+         * milliseconds that the slowest write has taken since the previous call.
+         */
+        String takeStall() throws Exception {
+            long goal = next.get() + partitions;
+            await("the partitions that accept no writes", List.of(), () -> {
+                checkHealthy();
+                return IntStream.range(0, partitions)
+                    .filter(it -> lastAcknowledged.get(it) < goal).boxed().toList();
+            });
+            return String.valueOf(longestWriteNanos.getAndSet(0) / 1_000_000);
         }
 
         /** Reads the topic from its current leaders, and compares it with what clients saw. */

@@ -1,7 +1,7 @@
 //! Crashes and restarts of real brokers under load. Most sessions last an hour, so that a broker can
 //! only be fenced early.
 
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -319,7 +319,7 @@ async fn vanished_controller_gets_no_broker_fenced() -> anyhow::Result<()> {
     Cluster::new(quorum)?.test(steps).await
 }
 
-fn enable_loopback() -> anyhow::Result<()> {
+pub(crate) fn enable_loopback() -> anyhow::Result<()> {
     let status = Command::new("ip")
         .args(["link", "set", "lo", "up"])
         .status()?;
@@ -328,19 +328,28 @@ fn enable_loopback() -> anyhow::Result<()> {
 }
 
 /// Runs a test of this binary in a new namespace, which `kind` selects as a flag of `unshare`.
+#[allow(clippy::print_stdout, reason = "relays the output of the test")]
 pub(crate) fn run_isolated(kind: &str, name: &str) -> anyhow::Result<()> {
-    let output = Command::new("unshare")
+    let (output, writer) = std::io::pipe()?;
+    let mut test = Command::new("unshare")
         .args([kind, "--"])
         .arg(std::env::current_exe()?)
-        .args(["--include-ignored", "--exact", name])
+        .args(["--include-ignored", "--nocapture", "--exact", name])
         .env(ISOLATED, "1")
-        .output()?;
-    let printed = String::from_utf8_lossy(&output.stdout);
-    ensure!(
-        printed.contains("ok. 1 passed"),
-        "{printed}{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
+        .stdout(writer.try_clone()?)
+        .stderr(writer)
+        .spawn()?;
+    // A name that matches no test would also exit successfully.
+    let mut has_passed = false;
+    for line in BufReader::new(output).lines().map_while(Result::ok) {
+        has_passed |= line.starts_with("test result: ok. 1 passed");
+        // The summary and an unindented status line would count the test twice.
+        if !line.starts_with("test result: ") {
+            println!("  {line}");
+        }
+    }
+    let status = test.wait()?;
+    ensure!(has_passed, "{name} failed in its namespace ({status})");
     Ok(())
 }
 

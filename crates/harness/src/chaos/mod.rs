@@ -25,7 +25,7 @@ mod plan;
 mod report;
 mod rules;
 mod runner;
-mod shell;
+pub(crate) mod shell;
 mod volume;
 
 pub use main::main;

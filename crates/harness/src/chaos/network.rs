@@ -1,6 +1,6 @@
 //! The test network. Each node has its own network namespace, attached to a bridge that can drop or
-//! delay packets between nodes. Clients and databases live in the bridge's namespace and are never
-//! affected.
+//! delay packets between nodes. Clients and databases live in the bridge's namespace and are only
+//! affected if a node vanishes.
 
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -63,6 +63,35 @@ impl Network {
         let delayed = Rules::delayed(if is_delayed { self.nodes } else { 0 });
         let is_cut = |from, to| isolated.is_some_and(|id| id == from || id == to);
         self.set(delayed.with(Rules::dropped(self.nodes, is_cut)))
+    }
+
+    /// Drops all packets between a node and those of `peers` that are not the node itself.
+    pub fn cut_off(&self, id: u32, peers: &[u32]) -> anyhow::Result<()> {
+        let peers = peers.iter().copied().filter(|peer| *peer != id);
+        let peers = peers.map(address).collect::<Vec<_>>().join(", ");
+        let rule = |end| format!("ip {end} {{ {peers} }} drop");
+        self.set_firewall(id, &rule("saddr"), &rule("daddr"))
+    }
+
+    /// Drops all packets from and to a node, including those of clients.
+    pub fn vanish(&self, id: u32) -> anyhow::Result<()> {
+        self.set_firewall(id, "drop", "drop")
+    }
+
+    /// Undoes [`Self::cut_off`] and [`Self::vanish`].
+    pub fn reconnect(&self, id: u32) -> anyhow::Result<()> {
+        self.set_firewall(id, "", "")
+    }
+
+    /// Replaces the rules in a node's own namespace, which apply in addition to the bridge's.
+    fn set_firewall(&self, id: u32, input: &str, output: &str) -> anyhow::Result<()> {
+        let script = format!(
+            "table inet host\ndelete table inet host\ntable inet host {{\n\
+             chain input {{\ntype filter hook input priority 0;\n{input}\n}}\n\
+             chain output {{\ntype filter hook output priority 0;\n{output}\n}}\n}}\n"
+        );
+        let net = format!("--net={}", namespace(&self.dir, id).display());
+        shell::feed("nsenter", &[&net, "--", "nft", "-f", "-"], &script).map(drop)
     }
 
     /// Returns the IDs of all nodes.

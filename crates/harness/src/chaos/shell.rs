@@ -11,7 +11,7 @@ pub(super) fn run(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
 }
 
 /// Like [`run`], but writes `input` to stdin.
-pub(super) fn feed(program: &str, arguments: &[&str], input: &str) -> anyhow::Result<String> {
+pub(crate) fn feed(program: &str, arguments: &[&str], input: &str) -> anyhow::Result<String> {
     let mut child = Command::new(program)
         .args(arguments)
         .stdin(Stdio::piped())

@@ -7,8 +7,11 @@ use anyhow::{Context as _, ensure};
 use rustix::process::Signal;
 
 use super::Distribution;
+use super::faults::{BrokerFault, Injector};
 use super::server::Server;
 use crate::local::free_port;
+
+const LOG_DIR_PREFIX: &str = "logs-";
 
 /// Only sizes and intervals differ from Kafka's defaults, so that several brokers fit on two cores.
 const PROPERTIES: [(&str, &str); 16] = [
@@ -87,7 +90,7 @@ impl Broker {
 
     /// Adds a log directory for subsequent starts. The first one also holds the metadata log.
     pub fn add_log_dir(&mut self) {
-        let name = format!("logs-{}", self.log_dirs.len());
+        let name = format!("{LOG_DIR_PREFIX}{}", self.log_dirs.len());
         self.log_dirs.push(self.server.dir.join(name));
         let dirs = self.log_dirs.iter().map(|dir| dir.display().to_string());
         let dirs = dirs.collect::<Vec<_>>().join(",");
@@ -190,6 +193,26 @@ impl Broker {
     /// Sends SIGCONT.
     pub fn resume(&self) -> anyhow::Result<()> {
         self.server.process()?.signal(Signal::CONT)
+    }
+
+    /// Prepares for [`Self::inject`]. Call it on every broker of the cluster before it starts, in
+    /// a network namespace that belongs to the test.
+    pub fn enable_faults(&mut self) -> anyhow::Result<()> {
+        ensure!(!self.is_running(), "broker {} is already running", self.id);
+        let dir = self.server.dir.canonicalize()?;
+        self.server.injector = Some(Injector::new(self.port, &dir, &dir.join(LOG_DIR_PREFIX))?);
+        Ok(())
+    }
+
+    /// Starts a fault, which lasts until [`Self::heal`], even across restarts.
+    pub fn inject(&self, fault: BrokerFault) -> anyhow::Result<()> {
+        let injector = self.server.injector.as_ref();
+        injector.context("faults are not enabled")?.inject(fault)
+    }
+
+    /// Ends all injected faults.
+    pub fn heal(&self) -> anyhow::Result<()> {
+        self.server.injector.as_ref().map_or(Ok(()), Injector::heal)
     }
 
     /// Deletes the log directories of a stopped broker.

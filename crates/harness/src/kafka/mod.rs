@@ -14,6 +14,8 @@ pub mod differential;
 mod distribution;
 mod fake_broker;
 mod fake_replicas;
+mod faults;
+mod faulty_disk;
 mod log_reader;
 mod quorum;
 mod sample_data;
@@ -26,11 +28,21 @@ pub use controllers::Controllers;
 pub use distribution::Distribution;
 pub use fake_broker::{FETCH_VERSION, FakeBroker};
 pub use fake_replicas::FakeReplicas;
+pub use faults::BrokerFault;
+pub use faulty_disk::{DiskFault, FaultyDisk};
 pub use log_reader::{FetchedRecords, LogReader};
 pub use server::first_fault;
 
 /// The cluster ID of local quorums, and of the KRaft controller.
 pub const CLUSTER_ID: &str = "dmq";
+
+/// The configs of a producer that soon gives up on an unresponsive broker.
+pub const SHORT_TIMEOUTS: [&str; 4] = [
+    "request.timeout.ms=2000",
+    "socket.connection.setup.timeout.ms=1000",
+    "socket.connection.setup.timeout.max.ms=2000",
+    "metadata.max.age.ms=2000",
+];
 
 /// The default of `kafka.node-id-base`. Kafka sees node 1 as `ID_BASE + 1`.
 pub const ID_BASE: u32 = 9000;

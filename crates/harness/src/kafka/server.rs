@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 
+use super::faults::Injector;
 use super::{CLUSTER_ID, Distribution};
 use crate::local::{Process, wait_until};
 
@@ -28,6 +29,7 @@ pub(super) struct Server {
     checked: u64,
     pub(super) has_started: bool,
     pub(super) tolerates_publishing_faults: bool,
+    pub(super) injector: Option<Injector>,
 }
 
 impl Server {
@@ -48,6 +50,7 @@ impl Server {
             checked: 0,
             has_started: false,
             tolerates_publishing_faults: false,
+            injector: None,
         })
     }
 
@@ -99,6 +102,9 @@ impl Server {
         self.check()?;
         let mut command = self.distribution.java();
         command.arg("kafka.Kafka").arg(self.write_properties()?);
+        if let Some(injector) = &self.injector {
+            injector.attach(&mut command);
+        }
         self.process = Some(Process::start(&mut command, self.log_path())?);
         self.has_started = false;
         self.tolerates_publishing_faults = false;

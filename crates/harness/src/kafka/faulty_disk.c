@@ -1,0 +1,61 @@
+// A preloaded library that blocks or delays writes to some files. See faulty_disk.rs.
+
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+// Any other value of the control word is a delay in milliseconds.
+enum { HUNG = -1, HUNG_EXCEPT_METADATA = -2 };
+enum { POLL_MS = 10 };
+
+static const volatile int32_t *control;
+static const char *prefix;
+
+__attribute__((constructor)) static void map_control(void) {
+    const char *path = getenv("DMQ_DISK_CONTROL");
+    prefix = getenv("DMQ_DISK_PREFIX");
+    if (!path || !prefix) abort();
+    int fd = open(path, O_RDONLY);
+    void *mapped = mmap(NULL, sizeof *control, PROT_READ, MAP_SHARED, fd, 0);
+    if (mapped == MAP_FAILED) abort();
+    close(fd);
+    control = mapped;
+}
+
+static void wait_for_disk(int fd) {
+    if (!control || !*control) return;
+    char link[32], path[PATH_MAX] = {0};
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    if (readlink(link, path, sizeof path - 1) < 0) return;
+    if (strncmp(path, prefix, strlen(prefix)) != 0) return;
+    int is_metadata = strstr(path, "/__cluster_metadata-") != NULL;
+    for (int64_t waited = 0;; waited += POLL_MS) {
+        int32_t fault = *control;
+        int is_hung = fault == HUNG || (fault == HUNG_EXCEPT_METADATA && !is_metadata);
+        if (!is_hung && waited >= fault) return;
+        usleep(POLL_MS * 1000);
+    }
+}
+
+#define INTERCEPT(type, name, parameters, arguments) \
+    type name parameters {                           \
+        static type(*real) parameters;               \
+        if (!real) real = dlsym(RTLD_NEXT, #name);   \
+        wait_for_disk(fd);                           \
+        return real arguments;                       \
+    }
+
+INTERCEPT(ssize_t, write, (int fd, const void *from, size_t n), (fd, from, n))
+INTERCEPT(ssize_t, writev, (int fd, const struct iovec *from, int n), (fd, from, n))
+INTERCEPT(ssize_t, pwrite, (int fd, const void *from, size_t n, off_t at), (fd, from, n, at))
+INTERCEPT(ssize_t, pwrite64, (int fd, const void *from, size_t n, off64_t at), (fd, from, n, at))
+INTERCEPT(int, fsync, (int fd), (fd))
+INTERCEPT(int, fdatasync, (int fd), (fd))

@@ -1,0 +1,69 @@
+//! Makes the disk of one process hang or slow down, with a preloaded library.
+//!
+//! Writes and syncs wait, while reads succeed, as they would from the page cache. Unlike with a
+//! frozen file system, the process can still be killed, so an aborted test leaves nothing behind.
+
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use crate::chaos::shell;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DiskFault {
+    /// No write returns.
+    Hung,
+    /// Only writes to Kafka's metadata log return, as if that had a disk of its own.
+    HungExceptMetadata,
+    /// Every write takes this much longer.
+    Slow(Duration),
+}
+
+/// The library, and the file through which it is controlled.
+#[derive(Debug)]
+pub struct FaultyDisk {
+    library: PathBuf,
+    control: PathBuf,
+    prefix: PathBuf,
+}
+
+impl FaultyDisk {
+    /// Compiles the library in `dir`. Faults affect the files whose absolute paths start with
+    /// `prefix`, which is compared as a string.
+    pub fn new(dir: &Path, prefix: &Path) -> anyhow::Result<Self> {
+        fs::create_dir_all(dir)?;
+        let (library, control) = (dir.join("faulty-disk.so"), dir.join("faulty-disk.control"));
+        let output = format!("-o{}", library.display());
+        let arguments = ["-shared", "-fPIC", &output, "-xc", "-", "-ldl"];
+        shell::feed("cc", &arguments, include_str!("faulty_disk.c"))?;
+        fs::write(&control, 0_i32.to_ne_bytes())?;
+        Ok(Self {
+            library,
+            control,
+            prefix: prefix.to_owned(),
+        })
+    }
+
+    /// Sets the environment variables that make a command use this disk.
+    pub fn attach(&self, command: &mut Command) {
+        command
+            .env("LD_PRELOAD", &self.library)
+            .env("DMQ_DISK_CONTROL", &self.control)
+            .env("DMQ_DISK_PREFIX", &self.prefix);
+    }
+
+    /// Replaces the fault, even for writes that are already waiting.
+    pub fn set(&self, fault: Option<DiskFault>) -> anyhow::Result<()> {
+        let word: i32 = match fault {
+            None => 0,
+            Some(DiskFault::Hung) => -1,
+            Some(DiskFault::HungExceptMetadata) => -2,
+            Some(DiskFault::Slow(delay)) => delay.as_millis().try_into()?,
+        };
+        // The process has mapped the file, and would crash if it were truncated.
+        let mut file = File::options().write(true).open(&self.control)?;
+        Ok(file.write_all(&word.to_ne_bytes())?)
+    }
+}
