@@ -4,7 +4,6 @@
 mod admission;
 mod calls;
 mod connection;
-mod crashes;
 mod denials;
 mod fetch;
 mod frames;
@@ -22,6 +21,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Instant;
 
+use dmq_detector::crashes::CrashDetector;
 use dmq_kafka::MetadataLog;
 use dmq_kafka::auth::Policy;
 use dmq_kafka::quota::Usage;
@@ -32,7 +32,6 @@ use dmq_runtime::metrics::{BrokerProgress, KafkaMetrics};
 use dmq_runtime::queue::Sender;
 use tokio::sync::watch;
 
-use self::crashes::Detector;
 use self::denials::DenialLog;
 use self::fetch::SnapshotCache;
 pub(crate) use self::login::Authentication;
@@ -47,7 +46,7 @@ pub(crate) struct Kafka {
     positions: Mutex<Positions>,
     /// Signalled after a fetch is recorded in `positions`.
     fetches: watch::Sender<()>,
-    detector: Mutex<Detector>,
+    detector: Mutex<CrashDetector>,
     fences_crashed_brokers: bool,
     /// Whether this node advertises a loopback address.
     is_on_loopback: bool,
@@ -55,7 +54,7 @@ pub(crate) struct Kafka {
     policy: Policy,
     denials: DenialLog,
     quota_usage: Usage,
-    /// The time from which the clock of `quota_usage` counts.
+    /// The time from which the clocks of `detector` and `quota_usage` count.
     started: Instant,
     metrics: KafkaMetrics,
     driver: Sender<DriverInput>,
@@ -185,7 +184,7 @@ impl Kafka {
         self.applied.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn detector(&self) -> MutexGuard<'_, Detector> {
+    fn detector(&self) -> MutexGuard<'_, CrashDetector> {
         self.detector.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

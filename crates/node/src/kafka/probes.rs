@@ -1,11 +1,12 @@
-//! Feeds the [`Detector`] with the brokers' connections, and runs its probes.
+//! Feeds the crash detector with the brokers' connections, and runs its probes.
 
 use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use dmq_detector::crashes::{ConnectionId, Probe, ProbeOutcome};
 use dmq_metadata::{BrokerEpoch, BrokerId, BrokerSession, Image};
 use dmq_replica::DriverInput;
 use dmq_runtime::health::BrokerAddress;
@@ -14,7 +15,6 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::Kafka;
-use super::crashes::{ConnectionId, Outcome, Probe};
 use super::service::Service;
 
 /// Half of the time in which the driver gathers crashes.
@@ -45,16 +45,19 @@ impl<'a> Presence<'a> {
         let broker = *self.broker.get_or_init(|| broker);
         self.kafka
             .detector()
-            .record_request(broker, self.id, Instant::now());
+            .record_request(broker, self.id, self.kafka.started.elapsed());
     }
 }
 
 impl Drop for Presence<'_> {
     fn drop(&mut self) {
         if let Some(broker) = self.broker.get() {
-            self.kafka
-                .detector()
-                .disconnect(*broker, self.id, self.has_hung_up, Instant::now());
+            self.kafka.detector().disconnect(
+                *broker,
+                self.id,
+                self.has_hung_up,
+                self.kafka.started.elapsed(),
+            );
         }
     }
 }
@@ -73,12 +76,12 @@ pub(super) async fn run(service: Service) {
             Some(Ok((probe, outcome))) = probes.join_next() => {
                 // The lock keeps the report ahead of any heartbeat on a new connection.
                 let mut detector = kafka.detector();
-                if outcome == Outcome::Accepted && !detector.has_reached(probe.session) {
+                if outcome == ProbeOutcome::Accepted && !detector.has_reached(probe.session) {
                     let (broker, epoch) = (probe.session.broker_id.0, probe.session.epoch.0);
                     let address = probe.address;
                     tracing::info!(broker, epoch, %address, "watching a Kafka broker for crashes");
                 }
-                if detector.finish_probe(probe, outcome, Instant::now()) {
+                if detector.finish_probe(probe, outcome, kafka.started.elapsed()) {
                     kafka.driver.push_always(DriverInput::BrokerCrashed(probe.session));
                 }
             }
@@ -90,7 +93,8 @@ pub(super) async fn run(service: Service) {
                     adopt(kafka, &reported.borrow_and_update());
                 }
                 let ports = |session| ports_of(&view.image, session);
-                let due = kafka.detector().start_probes(quorum.is_caught_up, ports, Instant::now());
+                let now = kafka.started.elapsed();
+                let due = kafka.detector().start_probes(quorum.is_caught_up, ports, now);
                 probes.extend(due.into_iter().map(connect));
             }
         }
@@ -126,11 +130,11 @@ fn ports_of(image: &Image, session: BrokerSession) -> Vec<u16> {
 }
 
 /// Sends no data, so that the broker logs nothing above the debug level.
-async fn connect(probe: Probe) -> (Probe, Outcome) {
+async fn connect(probe: Probe) -> (Probe, ProbeOutcome) {
     let outcome = match timeout(CONNECT_TIMEOUT, TcpStream::connect(probe.address)).await {
-        Ok(Ok(_)) => Outcome::Accepted,
-        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Outcome::Refused,
-        Ok(Err(_)) | Err(_) => Outcome::Unknown,
+        Ok(Ok(_)) => ProbeOutcome::Accepted,
+        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => ProbeOutcome::Refused,
+        Ok(Err(_)) | Err(_) => ProbeOutcome::Unknown,
     };
     let (broker, address) = (probe.session.broker_id.0, probe.address);
     tracing::debug!(broker, %address, ?outcome, "probed a Kafka broker");

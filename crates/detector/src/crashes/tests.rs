@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use dmq_metadata::BrokerEpoch;
 
-use super::Outcome::{Accepted, Refused, Unknown};
+use super::ProbeOutcome::{Accepted, Refused, Unknown};
 use super::*;
 
 const STEP: Duration = Duration::from_millis(50);
@@ -19,18 +19,18 @@ fn session(broker: u32, epoch: u64) -> BrokerSession {
 }
 
 struct Node {
-    detector: Detector,
-    now: Instant,
+    detector: CrashDetector,
+    now: Duration,
     is_leader: bool,
     probes: Vec<Probe>,
 }
 
 impl Node {
     /// Returns a controller to which broker 1 has been connected for 12 seconds.
-    fn serving(port: impl Fn(u16) -> Outcome) -> Self {
+    fn serving(port: impl Fn(u16) -> ProbeOutcome) -> Self {
         let mut node = Self {
-            detector: Detector::default(),
-            now: Instant::now(),
+            detector: CrashDetector::default(),
+            now: Duration::ZERO,
             is_leader: true,
             probes: Vec::new(),
         };
@@ -41,7 +41,7 @@ impl Node {
     }
 
     /// Returns the crashes, each with the milliseconds until it was reported.
-    fn run(&mut self, millis: u64, port: impl Fn(u16) -> Outcome) -> Vec<(u32, u128)> {
+    fn run(&mut self, millis: u64, port: impl Fn(u16) -> ProbeOutcome) -> Vec<(u32, u128)> {
         let (start, mut crashes) = (self.now, Vec::new());
         while self.now < start + Duration::from_millis(millis) {
             let (ports, now) = (|_| vec![9_092, 9_093], self.now);
@@ -49,7 +49,10 @@ impl Node {
                 self.probes.push(probe);
                 let outcome = port(probe.address.port());
                 if self.detector.finish_probe(probe, outcome, now) {
-                    crashes.push((probe.session.broker_id.0, (now - start).as_millis()));
+                    crashes.push((
+                        probe.session.broker_id.0,
+                        now.saturating_sub(start).as_millis(),
+                    ));
                 }
             }
             self.now += STEP;
@@ -180,7 +183,7 @@ fn probes_are_rate_limited() {
         node.run(60_000, |_| outcome);
         assert_eq!(node.probes.len(), expected);
     }
-    let (mut detector, now) = (Detector::default(), Instant::now());
+    let (mut detector, now) = (CrashDetector::default(), Duration::ZERO);
     (0..1_000).for_each(|id| detector.locate(session(id, 1), IP));
     let mut start = || detector.start_probes(true, |_| vec![9_092], now).len();
     assert_eq!([start(), start()], [IN_FLIGHT_MAX, 0]);

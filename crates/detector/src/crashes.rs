@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dmq_metadata::{BrokerId, BrokerSession};
 
@@ -27,17 +27,17 @@ const IDLE_MAX: Duration = Duration::from_secs(5);
 const TOGETHER: Duration = Duration::from_secs(1);
 const IN_FLIGHT_MAX: usize = 32;
 
-pub(super) type ConnectionId = u64;
+pub type ConnectionId = u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Probe {
-    pub(super) session: BrokerSession,
-    pub(super) address: SocketAddr,
-    started: Instant,
+pub struct Probe {
+    pub session: BrokerSession,
+    pub address: SocketAddr,
+    started: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub enum ProbeOutcome {
     Accepted,
     Refused,
     /// Any other error, or a timeout.
@@ -45,11 +45,11 @@ pub(super) enum Outcome {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Detector {
+pub struct CrashDetector {
     targets: BTreeMap<BrokerId, Target>,
     /// When each broker last fetched or sent a heartbeat on each of its open connections.
-    connections: BTreeMap<BrokerId, BTreeMap<ConnectionId, Instant>>,
-    leading_since: Option<Instant>,
+    connections: BTreeMap<BrokerId, BTreeMap<ConnectionId, Duration>>,
+    leading_since: Option<Duration>,
     in_flight: usize,
 }
 
@@ -59,23 +59,23 @@ struct Target {
     session: BrokerSession,
     ip: IpAddr,
     /// The last address that accepted a probe, and when.
-    accepted: Option<(SocketAddr, Instant)>,
+    accepted: Option<(SocketAddr, Duration)>,
     /// The number of probes since then.
     failures: u32,
-    probed_at: Option<Instant>,
+    probed_at: Option<Duration>,
     is_in_flight: bool,
-    disconnected_at: Option<Instant>,
+    disconnected_at: Option<Duration>,
     /// When it last closed a connection with a FIN.
-    hung_up_at: Option<Instant>,
+    hung_up_at: Option<Duration>,
 }
 
 impl Target {
-    fn trusted(&self, now: Instant) -> Option<SocketAddr> {
+    fn trusted(&self, now: Duration) -> Option<SocketAddr> {
         let (address, at) = self.accepted?;
-        (now.duration_since(at) < TRUSTED_FOR).then_some(address)
+        (now < at + TRUSTED_FOR).then_some(address)
     }
 
-    fn is_due(&self, missing_since: Option<Instant>, now: Instant) -> bool {
+    fn is_due(&self, missing_since: Option<Duration>, now: Duration) -> bool {
         let missing_since = missing_since.filter(|_| self.trusted(now).is_some());
         let backoff = match (missing_since, self.failures) {
             // Brokers that crashed together must be probed together.
@@ -88,17 +88,17 @@ impl Target {
     }
 }
 
-impl Detector {
-    pub(super) fn record_request(&mut self, broker: BrokerId, id: ConnectionId, now: Instant) {
+impl CrashDetector {
+    pub fn record_request(&mut self, broker: BrokerId, id: ConnectionId, now: Duration) {
         self.connections.entry(broker).or_default().insert(id, now);
     }
 
-    pub(super) fn disconnect(
+    pub fn disconnect(
         &mut self,
         broker: BrokerId,
         id: ConnectionId,
         has_hung_up: bool,
-        now: Instant,
+        now: Duration,
     ) {
         if has_hung_up && let Some(target) = self.targets.get_mut(&broker) {
             target.hung_up_at = Some(now);
@@ -118,7 +118,7 @@ impl Detector {
     }
 
     /// Records the address from which a broker sends its heartbeats.
-    pub(super) fn locate(&mut self, session: BrokerSession, ip: IpAddr) {
+    pub fn locate(&mut self, session: BrokerSession, ip: IpAddr) {
         let known = self.targets.get(&session.broker_id);
         if known.is_some_and(|it| (it.session, it.ip) == (session, ip) || it.session > session) {
             return;
@@ -136,22 +136,22 @@ impl Detector {
         self.targets.insert(session.broker_id, target);
     }
 
-    pub(super) fn has_reached(&self, session: BrokerSession) -> bool {
+    pub fn has_reached(&self, session: BrokerSession) -> bool {
         let target = self.targets.get(&session.broker_id);
         target.is_some_and(|it| it.session == session && it.accepted.is_some())
     }
 
-    pub(super) fn locations(&self) -> impl Iterator<Item = (BrokerSession, IpAddr)> {
+    pub fn locations(&self) -> impl Iterator<Item = (BrokerSession, IpAddr)> {
         self.targets.values().map(|it| (it.session, it.ip))
     }
 
     /// Returns the probes to start now. `ports` returns the registered ports of a session, and none
     /// if it is fenced or has been replaced.
-    pub(super) fn start_probes(
+    pub fn start_probes(
         &mut self,
         is_leader: bool,
         ports: impl Fn(BrokerSession) -> Vec<u16>,
-        now: Instant,
+        now: Duration,
     ) -> Vec<Probe> {
         self.leading_since = is_leader.then(|| self.leading_since.unwrap_or(now));
         self.targets.retain(|_, it| !ports(it.session).is_empty());
@@ -190,9 +190,9 @@ impl Detector {
 
     /// Returns whether the broker has crashed. That is reported only once, so that a report which the
     /// driver has ignored during a hold does not come back after it.
-    pub(super) fn finish_probe(&mut self, probe: Probe, outcome: Outcome, now: Instant) -> bool {
+    pub fn finish_probe(&mut self, probe: Probe, outcome: ProbeOutcome, now: Duration) -> bool {
         self.in_flight -= 1;
-        let has_crashed = outcome == Outcome::Refused && self.is_conclusive(probe, now);
+        let has_crashed = outcome == ProbeOutcome::Refused && self.is_conclusive(probe, now);
         let target = self.targets.get_mut(&probe.session.broker_id);
         let Some(target) =
             target.filter(|it| (it.session, it.ip) == (probe.session, probe.address.ip()))
@@ -200,7 +200,7 @@ impl Detector {
             return false;
         };
         target.is_in_flight = false;
-        if outcome == Outcome::Accepted {
+        if outcome == ProbeOutcome::Accepted {
             (target.accepted, target.failures) = (Some((probe.address, now)), 0);
         } else {
             target.failures = target.failures.saturating_add(1);
@@ -209,7 +209,7 @@ impl Detector {
         has_crashed
     }
 
-    fn is_conclusive(&self, probe: Probe, now: Instant) -> bool {
+    fn is_conclusive(&self, probe: Probe, now: Duration) -> bool {
         // Behind NAT, the process at this address may be another broker.
         let mut targets = self.targets.values();
         let is_shared =
@@ -224,7 +224,7 @@ impl Detector {
     }
 
     /// Returns since when the broker would have had a connection to this controller if it were running.
-    fn missing_since(&self, target: &Target, now: Instant) -> Option<Instant> {
+    fn missing_since(&self, target: &Target, now: Duration) -> Option<Duration> {
         let was_reset = target.disconnected_at > self.leading_since
             && target.disconnected_at > target.hung_up_at.map(|at| at + TOGETHER);
         if was_reset {
