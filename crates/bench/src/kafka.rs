@@ -1,7 +1,7 @@
 //! `bench kafka` runs the same brokers on three KRaft controllers and on three DMQ nodes.
 //!
-//! [`real`] measures with Kafka's own brokers, and [`simulated`] at sizes that those cannot reach
-//! on one machine. The two quorums never run at the same time.
+//! [`real`] and [`sick`] measure with Kafka's own brokers, and [`simulated`] at sizes that those
+//! cannot reach on one machine. The two quorums never run at the same time.
 
 mod connection;
 mod controllers;
@@ -10,6 +10,7 @@ mod observer;
 mod producer;
 mod real;
 mod report;
+mod sick;
 mod simulated;
 mod supervised;
 
@@ -66,6 +67,14 @@ pub(crate) async fn run(mut options: KafkaOptions) -> anyhow::Result<()> {
             report.finish(side, &REAL, ran);
         }
     }
+    let sick_metrics = sick::metrics();
+    if sick_metrics.iter().any(is_selected) {
+        for &side in &options.sides {
+            let dir = directory.path().join(format!("sick-{side:?}"));
+            let ran = sick::run(&kafka, &hosts, side, &dir, &options, &mut report).await;
+            report.finish(side, &sick_metrics, ran);
+        }
+    }
     if SIMULATED.iter().any(is_selected) {
         for &side in &options.sides {
             let dir = directory.path().join(format!("simulated-{side:?}"));
@@ -84,23 +93,29 @@ pub(crate) async fn run(mut options: KafkaOptions) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Repeats a trial until there are enough, or the row's time is up, and returns the median. The
-/// trial gets its number, counted from 0.
+/// Returns the median of the trials that [`repeat`] runs.
 async fn trials(
     options: &KafkaOptions,
-    mut trial: impl AsyncFnMut(u16) -> anyhow::Result<Duration>,
+    trial: impl AsyncFnMut(u16) -> anyhow::Result<Duration>,
 ) -> anyhow::Result<Measurement> {
+    let times = repeat(options, trial).await?;
+    Measurement::median(times.iter().map(Duration::as_secs_f64).collect()).context("no trial ran")
+}
+
+/// Repeats a trial until there are enough, or the row's time is up. The trial gets its number,
+/// counted from 0.
+async fn repeat<T>(
+    options: &KafkaOptions,
+    mut trial: impl AsyncFnMut(u16) -> anyhow::Result<T>,
+) -> anyhow::Result<Vec<T>> {
     let deadline = Instant::now() + Duration::from_secs(options.seconds);
-    let mut seconds = Vec::new();
+    let mut results = Vec::new();
     for number in 0..options.trials {
-        let took = trial(number).await;
-        seconds.push(
-            took.with_context(|| format!("trial {} failed", number + 1))?
-                .as_secs_f64(),
-        );
+        let result = trial(number).await;
+        results.push(result.with_context(|| format!("trial {} failed", number + 1))?);
         if Instant::now() >= deadline {
             break;
         }
     }
-    Measurement::median(seconds).context("no trial ran")
+    Ok(results)
 }

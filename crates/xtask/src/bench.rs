@@ -51,7 +51,7 @@ pub enum Command {
     Readers(ReadersOptions),
     /// Compare with three KRaft controllers, using the same Apache Kafka brokers on both.
     ///
-    /// Needs root, and takes about 15 minutes on two cores with the default options.
+    /// Needs root, and takes about 25 minutes on two cores with the default options.
     Kafka(KafkaOptions),
     /// Measure the time and peak memory of `kafka import` and `kafka rebuild`.
     Import(ImportOptions),
@@ -259,6 +259,9 @@ pub struct KafkaOptions {
     /// Start no further trial once a row has run for this many seconds on one side.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub seconds: u64,
+    /// How long the fault lasts in `cut-off`, `hung-disk` and `lost-host`, in seconds.
+    #[arg(long, default_value_t = 45, value_parser = clap::value_parser!(u64).range(10..=3_600))]
+    pub fault_seconds: u64,
     /// Number of timed requests for `create`.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=10_000))]
     pub requests: u16,
@@ -290,6 +293,12 @@ pub enum KafkaRow {
     Vanish,
     /// How long writes stall, and how many fail, during a rolling restart of the brokers.
     Rolling,
+    /// How long writes stall, and how many fail, while a broker cannot reach the other brokers.
+    CutOff,
+    /// How long writes stall, and how many fail, while a broker's disk hangs.
+    HungDisk,
+    /// How long writes stall, and how many fail, after a broker's host vanishes.
+    LostHost,
     /// Time until a new broker has loaded the metadata and serves clients.
     CatchUp,
     /// Memory of an idle controller, without and with partitions.
@@ -307,11 +316,14 @@ pub enum KafkaRow {
 }
 
 impl KafkaRow {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 14] = [
         Self::Crash,
         Self::DoubleCrash,
         Self::Vanish,
         Self::Rolling,
+        Self::CutOff,
+        Self::HungDisk,
+        Self::LostHost,
         Self::CatchUp,
         Self::Memory,
         Self::Stall,

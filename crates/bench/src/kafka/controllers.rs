@@ -58,6 +58,8 @@ pub(super) struct Sizing {
     pub(super) session: Duration,
     /// KRaft's heap, which is 1 GiB by default.
     pub(super) heap_gibibytes: i32,
+    /// Whether our nodes have `kafka.sizes.listener`, which is off by default.
+    pub(super) connects_to_brokers: bool,
 }
 
 impl Controllers {
@@ -73,7 +75,7 @@ impl Controllers {
         let addresses = Hosts::addresses(Hosts::CONTROLLERS)?;
         let (servers, rest) = match side {
             KafkaSide::Kraft => (kraft(kafka, hosts, dir, addresses, sizing).await?, None),
-            KafkaSide::Dmq => dmq(hosts, dir, addresses, sizing.session).await?,
+            KafkaSide::Dmq => dmq(hosts, dir, addresses, sizing).await?,
         };
         let mut controllers = Self {
             servers,
@@ -192,9 +194,9 @@ async fn dmq(
     hosts: &Hosts,
     dir: &Path,
     addresses: [SocketAddr; NODES],
-    session: Duration,
+    sizing: Sizing,
 ) -> anyhow::Result<(Vec<Supervised>, Option<Rest>)> {
-    let mut options = dmq::options(session);
+    let mut options = dmq::options(sizing.session);
     let place = |(host, address): (u32, SocketAddr)| Placement {
         host: address.ip().to_string(),
         entry: hosts.entry(host),
@@ -209,6 +211,9 @@ async fn dmq(
     let mut servers = Vec::new();
     for (node, address) in quorum.nodes().iter_mut().zip(addresses) {
         node.set("kafka.port", &address.port().to_string());
+        if sizing.connects_to_brokers {
+            node.set("kafka.sizes.listener", "PLAINTEXT");
+        }
         let log = dir.join(format!("node-{}.log", node.id));
         servers.push(Supervised::new(node.command()?, log));
     }

@@ -1,7 +1,7 @@
 //! Gives each controller and each real broker a network namespace. Clients run outside them, and
-//! their packets are never delayed or dropped.
+//! their packets are never delayed. They are dropped only if a broker's host is lost.
 
-use std::cell::RefCell;
+use std::cell::{Ref, RefCell};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
@@ -38,6 +38,10 @@ impl Hosts {
     /// Drops all packets between this host and the others, or restores the network.
     pub(super) fn isolate(&self, host: Option<u32>) -> anyhow::Result<()> {
         self.network.borrow_mut().shape(self.is_delayed, host)
+    }
+
+    pub(super) fn network(&self) -> Ref<'_, Network> {
+        self.network.borrow()
     }
 
     pub(super) fn entry(&self, host: u32) -> Vec<String> {

@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 use dmq_harness::kafka::Distribution;
 use dmq_xtask::bench::{KafkaOptions, KafkaRow, KafkaSide};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{ElectLeadersRequest, MetadataRequest};
+use kafka_protocol::messages::{ElectLeadersRequest, MetadataRequest, MetadataResponse};
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 
@@ -22,16 +22,17 @@ use super::{CLUSTER_ID, trials};
 use crate::load::settle;
 use crate::wait_for;
 
-const BROKERS: usize = 3;
+pub(super) const BROKERS: usize = 3;
 /// The defaults.
-const SIZING: Sizing = Sizing {
+pub(super) const SIZING: Sizing = Sizing {
     session: Duration::from_secs(9),
     heap_gibibytes: 1,
+    connects_to_brokers: false,
 };
 /// What is written while a broker is down for its restart.
 const BACKLOG_KILOBYTES: u32 = 50_000;
 /// A topic on all brokers, so that a broker that shuts down has leadership to transfer.
-const TOPIC: &str = "replicated";
+pub(super) const TOPIC: &str = "replicated";
 const PARTITIONS: i32 = 30;
 /// The number of `validateOnly` requests that warm up the JVMs.
 const WARM_UP: usize = 500;
@@ -43,10 +44,10 @@ const CALM: Duration = Duration::from_secs(1);
 /// Lets the producer follow an election before a fault.
 const SETTLE: Duration = Duration::from_secs(3);
 
-struct Cluster {
-    brokers: Vec<Supervised>,
-    addresses: [SocketAddr; BROKERS],
-    log_dirs: Vec<PathBuf>,
+pub(super) struct Cluster {
+    pub(super) brokers: Vec<Supervised>,
+    pub(super) addresses: [SocketAddr; BROKERS],
+    pub(super) log_dirs: Vec<PathBuf>,
     controllers: Controllers,
 }
 
@@ -72,7 +73,7 @@ pub(super) async fn run(
         .filter(|it| options.rows.contains(&it.row()))
     {
         cluster.heal().await?;
-        let mut producer = Producer::start(kafka, dir, &cluster.addresses, TOPIC)?;
+        let mut producer = Producer::start(kafka, dir, &cluster.addresses, TOPIC, &[])?;
         let trial = async |number| {
             let victim = usize::from(number) % BROKERS;
             let stall = cluster.stall(fault, victim, hosts, &mut producer).await;
@@ -146,7 +147,7 @@ pub(super) async fn join(
 }
 
 impl Cluster {
-    fn new(
+    pub(super) fn new(
         kafka: &Distribution,
         hosts: &Hosts,
         dir: &Path,
@@ -173,11 +174,7 @@ impl Cluster {
         producer: &mut Producer,
     ) -> anyhow::Result<Duration> {
         let leader = self.heal().await?;
-        let election = ElectLeadersRequest::default().with_topic_partitions(None);
-        Connection::open(self.addresses[0])
-            .await?
-            .send(&election, 2)
-            .await?;
+        self.balance_leaders().await?;
         producer.flush(0).await?;
         sleep(SETTLE).await;
         producer.flush(0).await?;
@@ -193,6 +190,24 @@ impl Cluster {
         self.brokers[victim].kill();
         sleep(CALM).await;
         producer.flush(0).await
+    }
+
+    /// Waits until every partition has its preferred leader. A fault would cost less on a broker
+    /// that leads nothing, for example because it is on probation.
+    pub(super) async fn balance_leaders(&mut self) -> anyhow::Result<()> {
+        let address = self.addresses[0];
+        let election = ElectLeadersRequest::default().with_topic_partitions(None);
+        retry("the leaders are balanced", &mut self.brokers, async || {
+            Connection::open(address).await?.send(&election, 2).await?;
+            let response = metadata(address).await?;
+            let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+            ensure!(
+                partitions.all(|it| it.replica_nodes.first() == Some(&it.leader_id)),
+                "some partitions do not have their preferred leader"
+            );
+            Ok(())
+        })
+        .await
     }
 
     /// Restarts each broker, by our guide or, as Kafka advises, once nothing is under-replicated.
@@ -230,7 +245,7 @@ impl Cluster {
 
     /// Starts the servers that are not running, and waits until all replicas are in sync. Returns
     /// the index of the leading controller.
-    async fn heal(&mut self) -> anyhow::Result<usize> {
+    pub(super) async fn heal(&mut self) -> anyhow::Result<usize> {
         self.controllers.heal().await?;
         self.brokers.iter_mut().try_for_each(Supervised::start)?;
         for address in self.addresses {
@@ -244,7 +259,7 @@ impl Cluster {
         self.controllers.heal().await
     }
 
-    async fn warm_up(&mut self) -> anyhow::Result<()> {
+    pub(super) async fn warm_up(&mut self) -> anyhow::Result<()> {
         self.heal().await?;
         let address = self.addresses[0];
         let replicated = create_request(vec![topic(TOPIC, PARTITIONS, BROKERS.try_into()?)]);
@@ -317,13 +332,17 @@ impl Cluster {
     }
 }
 
-/// Fails unless the broker lists all brokers, and [`TOPIC`] has full ISRs if it exists.
-async fn check_in_sync(address: SocketAddr) -> anyhow::Result<()> {
+async fn metadata(address: SocketAddr) -> anyhow::Result<MetadataResponse> {
     let replicated = MetadataRequestTopic::default().with_name(Some(topic_name(TOPIC)));
     let request = MetadataRequest::default()
         .with_topics(Some(vec![replicated]))
         .with_allow_auto_topic_creation(false);
-    let response = Connection::open(address).await?.send(&request, 12).await?;
+    Connection::open(address).await?.send(&request, 12).await
+}
+
+/// Fails unless the broker lists all brokers, and [`TOPIC`] has full ISRs if it exists.
+async fn check_in_sync(address: SocketAddr) -> anyhow::Result<()> {
+    let response = metadata(address).await?;
     let known = response.brokers.len();
     ensure!(known == BROKERS, "{address} lists {known} brokers");
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);

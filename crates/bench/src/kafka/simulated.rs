@@ -119,6 +119,7 @@ pub(super) async fn run(
     let sizing = Sizing {
         session: LONG_SESSION,
         heap_gibibytes: (layout.partitions / PARTITIONS_PER_GIBIBYTE).max(1),
+        connects_to_brokers: false,
     };
     let mut controllers = Controllers::start(kafka, hosts, side, dir, sizing).await?;
     let wants_memory = options.rows.contains(&KafkaRow::Memory);

@@ -15,7 +15,7 @@ const BACKOFF: Duration = Duration::from_millis(20);
 
 /// A server and the command that starts it.
 pub(super) struct Supervised {
-    command: Command,
+    pub(super) command: Command,
     log: PathBuf,
     server: Option<Process>,
 }
