@@ -24,6 +24,7 @@ use dmq_harness::local::{Quorum, QuorumOptions};
 use self::round::{Round, epoch_without_records, known_losses};
 use self::trial::Trial;
 use crate::cluster::{BOOTSTRAP_SERVERS, Cluster};
+use crate::crashes::{ISOLATED, enable_loopback, run_isolated};
 use crate::faults;
 
 /// The variable with the server that an upgrade starts from.
@@ -63,8 +64,12 @@ async fn epoch_without_records_wins_no_election() -> anyhow::Result<()> {
 
 /// Runs the rounds in `DMQ_SOAK_ROUNDS`, or those of `DMQ_TEST_SEED` for `DMQ_SOAK_MINUTES`.
 #[tokio::test]
-#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+#[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn random_rounds_lose_no_record() -> anyhow::Result<()> {
+    if std::env::var_os(ISOLATED).is_none() {
+        return run_isolated("--net", "soak::random_rounds_lose_no_record");
+    }
+    enable_loopback()?;
     if let Ok(list) = std::env::var("DMQ_SOAK_ROUNDS") {
         let seeds = list.split(',').map(|seed| seed.trim().parse::<u64>());
         let seeds = seeds.collect::<Result<Vec<_>, _>>();
@@ -159,6 +164,10 @@ async fn start_brokers(cluster: &mut Cluster) -> anyhow::Result<()> {
     for broker in &mut cluster.brokers {
         for (key, value) in BROKER_PROPERTIES {
             broker.set(key, value);
+        }
+        // The known rounds have no sick broker, and so run without root.
+        if std::env::var_os(ISOLATED).is_some() {
+            broker.enable_faults()?;
         }
     }
     cluster.start_brokers().await

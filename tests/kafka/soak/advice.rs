@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use dmq_harness::kafka::CLUSTER_ID;
+use serde_json::Value;
 
 use super::round::BROKERS;
 use super::trial::{BLOCKED_AFTER, TIMEOUT, Trial, items};
@@ -70,6 +71,12 @@ impl Trial<'_> {
                 started.elapsed() < TIMEOUT,
                 "the cluster does not heal: {report}"
             );
+            if report.contains("is quarantined") {
+                // The controller must end a first automatic quarantine by itself. Rounds repeat
+                // faults so often that its backoff would soon exceed the timeout.
+                self.release(|it| it["isAutomatic"] == false || it["strikes"] != 0)
+                    .await?;
+            }
             if report != last {
                 self.step(&report);
                 (changed, last) = (Instant::now(), report);
@@ -84,9 +91,27 @@ impl Trial<'_> {
         Ok(())
     }
 
+    /// Ends the quarantines and probations that match.
+    pub(super) async fn release(&mut self, matches: fn(&Value) -> bool) -> anyhow::Result<()> {
+        for broker in items(&self.query("brokers list").await?) {
+            if broker.get("quarantine").is_some_and(matches) {
+                let id = &broker["id"];
+                self.step(&format!("releasing broker {id}: {}", broker["quarantine"]));
+                self.insist(&format!("dmqctl brokers release {id}")).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Follows the advice of `check` while these brokers still have their faults.
     async fn mitigate(&mut self, report: &str, faulty: &[usize]) -> anyhow::Result<()> {
         self.step(report);
+        for id in faulty {
+            let quarantine = format!("dmqctl brokers quarantine {id}");
+            if report.contains("a manual quarantine") && report.contains(&quarantine) {
+                self.show(&format!("{quarantine} --yes")).await?;
+            }
+        }
         if report.contains(crate::directories::REBALANCE_ADVICE) {
             let flags = "--max-disk-percent 100 --no-throttle --max-wait 15s";
             self.show(&format!("dmqctl rebalance {flags}")).await?;
@@ -164,9 +189,12 @@ impl Trial<'_> {
     }
 }
 
+/// Leaves out a release, which would hide an automatic quarantine that never ends.
 fn advised_commands(report: &str) -> Vec<&str> {
     let quoted = report.split('`').skip(1).step_by(2);
-    quoted.filter(|it| it.starts_with("dmqctl ")).collect()
+    quoted
+        .filter(|it| it.starts_with("dmqctl ") && !it.contains("brokers release"))
+        .collect()
 }
 
 fn advises_rebuild(status: &str) -> bool {

@@ -23,6 +23,7 @@ pub(super) struct Outages {
 #[derive(Default)]
 struct BrokerOutage {
     is_paused: bool,
+    is_sick: bool,
     has_failed_directory: bool,
     damage: Vec<Damage>,
 }
@@ -86,6 +87,10 @@ impl Trial<'_> {
                 self.cluster.brokers[id].pause()
             }
             Fault::Pause(_) => Ok(()),
+            Fault::Sick(id, sickness) => {
+                self.outages.brokers[id].is_sick = true;
+                self.cluster.brokers[id].inject(sickness)
+            }
             Fault::Wipe(id) => {
                 self.outages.brokers[id].damage.push(Damage::Wiped);
                 self.crash(id, 100)
@@ -117,6 +122,7 @@ impl Trial<'_> {
             Fault::Kill(id)
             | Fault::Stop(id)
             | Fault::Pause(id)
+            | Fault::Sick(id, _)
             | Fault::Wipe(id)
             | Fault::Truncate(id)
             | Fault::FailDirectory { broker: id, .. } => vec![id],
@@ -143,7 +149,10 @@ impl Trial<'_> {
 
     fn has_fault(&self, id: usize) -> bool {
         let outage = &self.outages.brokers[id];
-        outage.is_paused || outage.has_failed_directory || !self.cluster.brokers[id].is_running()
+        outage.is_paused
+            || outage.is_sick
+            || outage.has_failed_directory
+            || !self.cluster.brokers[id].is_running()
     }
 
     pub(super) fn faulty_brokers(&self) -> Vec<usize> {
@@ -166,6 +175,8 @@ impl Trial<'_> {
     /// Shuts a broker down, or kills it if it is frozen or still starting, as systemd would.
     pub(super) async fn stop_broker(&mut self, id: usize) -> anyhow::Result<()> {
         if self.cluster.brokers[id].is_ready() && !self.outages.brokers[id].is_paused {
+            // A hung disk would block the shutdown. The broker may still be quarantined.
+            self.cluster.brokers[id].heal()?;
             self.cluster.brokers[id].stop().await
         } else {
             self.crash(id, 100)
@@ -198,6 +209,7 @@ impl Trial<'_> {
         Box::pin(self.settle_disks(ids)).await?;
         for &id in ids {
             let broker = &mut self.cluster.brokers[id];
+            broker.heal()?;
             if std::mem::take(&mut self.outages.brokers[id]).is_paused {
                 broker.resume()?;
             } else if !broker.is_running() {

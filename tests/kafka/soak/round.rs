@@ -1,6 +1,7 @@
 //! What happens in a round, as a pure function of its seed.
 
 use anyhow::Context as _;
+use dmq_harness::kafka::{BrokerFault, DiskFault};
 use dmq_ids::Rng;
 
 pub(super) const BROKERS: usize = 4;
@@ -77,6 +78,8 @@ pub(super) enum Fault {
     /// A controlled shutdown.
     Stop(usize),
     Pause(usize),
+    /// The broker keeps sending heartbeats, but cannot do its work.
+    Sick(usize, BrokerFault),
     Wipe(usize),
     /// The broker crashes, and loses the second half of each log.
     Truncate(usize),
@@ -102,6 +105,15 @@ pub(super) enum NodeFault {
 
 fn one_of<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
     choices[rng.below(choices.len())]
+}
+
+fn sickness(rng: &mut Rng, layout: Layout) -> BrokerFault {
+    match (rng.below(4), layout) {
+        (0 | 1, _) => BrokerFault::CutOff,
+        // Only replication reveals this fault to the controller.
+        (3, Layout::Replicas(2..)) => BrokerFault::Disk(DiskFault::HungExceptMetadata),
+        _ => BrokerFault::Disk(DiskFault::Hung),
+    }
 }
 
 impl Round {
@@ -182,6 +194,14 @@ impl Overlap {
             });
         }
         strikes.sort_by_key(|strike| strike.point);
+        // These are drawn last, so that the known rounds keep their seeds.
+        for strike in &mut strikes {
+            // The previous release may report `healthy` despite a sick broker.
+            let has_old_nodes = procedure == Procedure::UpgradeQuorum && strike.point < POINTS - 1;
+            if rng.once_in(5) && !has_old_nodes {
+                strike.fault = Fault::Sick(one_of(rng, &brokers), sickness(rng, layout));
+            }
+        }
         Self {
             procedure,
             layout,

@@ -111,8 +111,10 @@ impl<'a> Trial<'a> {
         Ok(records)
     }
 
-    /// Leaves the cluster without topics, so that a round does not depend on those before it.
+    /// Leaves the cluster without topics or probations, so that a round does not depend on those
+    /// before it.
     async fn clean_up(&mut self) -> anyhow::Result<()> {
+        self.release(|_| true).await?;
         for topic in self.insist("dmqctl topics list -o name").await?.lines() {
             self.insist(&format!("dmqctl topics delete --if-exists {topic}"))
                 .await?;
