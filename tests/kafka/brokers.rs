@@ -154,6 +154,9 @@ async fn wiped_quorum_holds_an_old_broker_that_is_behind() -> anyhow::Result<()>
 async fn rebuild_after_losing_every_node_loses_no_record_and_restarts_no_broker()
 -> anyhow::Result<()> {
     let options = QuorumOptions::default().with("kafka.super-users", "User:ANONYMOUS");
+    // A paused broker must stay a valid target for a move until its session expires. The soak test
+    // has rebuilds during a quarantine.
+    let options = options.with("kafka.quarantine", "report");
     let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         let workstation = rebuild::start(cluster).await?;

@@ -307,6 +307,10 @@ async fn vanished_controller_gets_no_broker_fenced() -> anyhow::Result<()> {
             wait_for_records(cluster, 44).await?;
             let log = cluster.quorum.node(new)?.log();
             ensure!(!log.contains("SESSION_TIMEOUT"), "a live broker was fenced");
+            ensure!(
+                !log.contains("changed a broker's quarantine"),
+                "a healthy broker was quarantined"
+            );
             filter("inbound", "")?;
             filter("outbound", "")?;
             cluster.quorum.node(old)?.start()?;

@@ -261,6 +261,13 @@ pub(crate) async fn lag_beyond_kept_log(cluster: &mut Cluster) -> anyhow::Result
         let snapshots = cluster.snapshots_loaded(id);
         cluster.brokers[id].pause()?;
         progress(cluster).await?;
+        let has_expired = async |cluster: &mut Cluster| {
+            let broker = cluster.rest().await?.get(&format!("/brokers/{id}")).await?;
+            Ok(broker.json["fenced"] == true)
+        };
+        cluster
+            .until("its session has expired", has_expired)
+            .await?;
 
         let rest = cluster.rest().await?;
         let topic = json!({ "topicName": created, "assignments": [[1, id]] });
@@ -275,8 +282,11 @@ pub(crate) async fn lag_beyond_kept_log(cluster: &mut Cluster) -> anyhow::Result
         }
 
         cluster.brokers[id].resume()?;
-        cluster.in_sync(&created).await?;
         cluster.is_gone(&deleted).await?;
+        // The pause may have led to a quarantine, and a broker on probation does not lead.
+        let (rest, path) = (cluster.rest().await?, format!("/brokers/{id}/quarantine"));
+        rest.delete(&path).await?.success()?;
+        cluster.in_sync(&created).await?;
         ensure!(
             cluster.snapshots_loaded(id) > snapshots,
             "broker {id} caught up without a snapshot"

@@ -50,6 +50,8 @@ impl Cluster {
             ..options
         };
         let options = options.with("kafka.super-users", "User:ANONYMOUS");
+        // These brokers send heartbeats but rarely fetch, as if their disks hung.
+        let options = options.with("kafka.quarantine", "report");
         let mut quorum = Quorum::prepare(&options.with_kafka()).await?;
         quorum.node(1)?.limit_memory(LIMIT_MIB);
         quorum.start_all()?;
