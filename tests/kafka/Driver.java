@@ -72,6 +72,8 @@ public class Driver {
             case "connect" -> admin = Admin.create(client("bootstrap.servers", brokers = words[1]));
             case "tool" -> { return tool(words[1]); }
             case "produce" -> Clients.produce(words[1], words[2]);
+            case "burst" ->
+                Clients.burst(words[1], Integer.parseInt(words[2]), Integer.parseInt(words[3]));
             case "produce-as" ->
                 Clients.produceAs(words[1], words[2], words[3], words[4], words[5]);
             case "consume" -> { return Clients.consume(words[1], words[2]); }
@@ -208,6 +210,21 @@ public class Driver {
                 var sent = all.map(it -> producer.send(new ProducerRecord<>(topic, it, it)));
                 for (var result : sent.toList()) result.get();
             }
+        }
+
+        /** Writes records of 1 kB at full speed. Each has the number of its key as its value. */
+        static void burst(String topic, int records, int keys) throws Exception {
+            String padding = "x".repeat(1000);
+            var failure = new AtomicReference<Exception>();
+            try (var producer = new KafkaProducer<String, String>(
+                    client("acks", "all", "batch.size", "262144"))) {
+                for (int number = 0; number < records; number++) {
+                    String value = String.valueOf(number % keys);
+                    producer.send(new ProducerRecord<>(topic, value + padding, value),
+                        (written, error) -> failure.compareAndSet(null, error));
+                }
+            }
+            if (failure.get() != null) throw failure.get();
         }
 
         /** Logs in with SCRAM, and produces the value "sent". */

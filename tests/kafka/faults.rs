@@ -14,7 +14,7 @@ use crate::cluster::{Cluster, Partition};
 pub(crate) const KEPT_RECORDS: u32 = 200;
 
 pub(crate) const LOAD: &str = "load";
-const LOAD_REPLICAS: &str = "0:1:2,1:2:0,2:0:1,0:2:1,1:0:2,2:1:0";
+pub(crate) const LOAD_REPLICAS: &str = "0:1:2,1:2:0,2:0:1,0:2:1,1:0:2,2:1:0";
 
 pub(crate) async fn start_load(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.step("starting the load");
@@ -51,7 +51,7 @@ pub(crate) async fn recover(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.run(&["load-verify"]).await.map(drop)
 }
 
-fn has_preferred_leader(partition: &Partition) -> bool {
+pub(crate) fn has_preferred_leader(partition: &Partition) -> bool {
     partition.leader == partition.replicas.first().copied()
 }
 

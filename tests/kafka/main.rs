@@ -22,6 +22,7 @@ mod migration;
 mod moves;
 mod principals;
 mod properties;
+mod quarantine;
 mod quotas;
 mod rebuild;
 mod restore;
