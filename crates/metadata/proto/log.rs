@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -115,6 +115,8 @@ pub mod envelope {
         AdoptReplicas(super::AdoptReplicas),
         #[prost(message, tag = "58")]
         EditMoveJob(super::EditMoveJob),
+        #[prost(message, tag = "59")]
+        SetQuarantine(super::SetQuarantine),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -979,6 +981,45 @@ pub struct Broker {
     pub shutdown_index: ::core::option::Option<u64>,
     #[prost(message, optional, tag = "13")]
     pub kafka: ::core::option::Option<KafkaRegistration>,
+    #[prost(message, optional, tag = "14")]
+    pub quarantine: ::core::option::Option<Quarantine>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Quarantine {
+    /// 0 quarantined, 1 on probation.
+    #[prost(uint32, tag = "1")]
+    pub stage: u32,
+    /// 0 manual, 1 automatic.
+    #[prost(uint32, tag = "2")]
+    pub origin: u32,
+    #[prost(string, tag = "3")]
+    pub reason: ::prost::alloc::string::String,
+    #[prost(int64, tag = "4")]
+    pub since: i64,
+    #[prost(uint32, tag = "5")]
+    pub strikes: u32,
+    #[prost(bool, tag = "6")]
+    pub keeps_partitions: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetQuarantine {
+    #[prost(uint32, tag = "1")]
+    pub broker_id: u32,
+    #[prost(uint32, optional, tag = "2")]
+    pub stage: ::core::option::Option<u32>,
+    #[prost(string, tag = "3")]
+    pub reason: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "4")]
+    pub strikes: u32,
+    #[prost(message, optional, tag = "5")]
+    pub automatic: ::core::option::Option<QuarantineCondition>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct QuarantineCondition {
+    #[prost(uint64, tag = "1")]
+    pub epoch: u64,
+    #[prost(uint32, optional, tag = "2")]
+    pub stage: ::core::option::Option<u32>,
 }
 /// A broker or user config, a field of a controller registration, or a feature flag.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

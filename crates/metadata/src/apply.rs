@@ -5,7 +5,6 @@ mod dedup;
 
 use std::sync::Arc;
 
-use crate::budget;
 use crate::changes::{Change, Changes};
 use crate::command::{Command, Context, Decision};
 use crate::envelope::Envelope;
@@ -15,6 +14,7 @@ use crate::kafka::{MalformedRow, Span, elections, holds, lost_offsets};
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::reply::{Outcome, Reply};
+use crate::{budget, quarantine};
 
 /// The result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -178,6 +178,7 @@ fn execute(image: &mut Image, envelope: &Envelope, rows: &mut Vec<Change>) -> Ou
     let mut decision = decide(image, image.index(), envelope)?;
     let tally = elections::record(image, envelope, &decision.changes);
     decision.changes.extend(tally);
+    quarantine::mark_kept(image, &mut decision.changes);
     // Only a bug could produce a row that does not parse. Rejecting its command keeps the snapshots
     // loadable, whereas stopping here would stop every node at the same entry.
     image.update(&decision.changes)?;

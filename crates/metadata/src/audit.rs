@@ -18,6 +18,7 @@ use crate::kafka::voters::{self, ID_BASE, VOTERS};
 use crate::kafka::{Acl, ElectionCounts, Quota, QuotaKey, ScramUser, Voter};
 use crate::names::Principal;
 use crate::partition::Partition;
+use crate::quarantine::Stage;
 use crate::scope::Scope;
 
 /// The maximum number of subjects that an event lists by name. The rest are only counted.
@@ -57,6 +58,9 @@ pub enum Action {
     BrokerCordoned,
     BrokerDemoted,
     BrokerUncordoned,
+    BrokerQuarantined,
+    BrokerOnProbation,
+    BrokerReleased,
     /// A replica that may be missing committed records became leader.
     UncleanElection,
     KafkaEnabled,
@@ -123,8 +127,9 @@ pub fn events(before: &Image, after: &Image, account: &Principal, rows: &[Change
                 }
             }
             Change::PutBroker(new) => {
-                let action = broker_action(before, new);
-                add(action, changed, &|| broker_name(action, new));
+                if let Some(action) = broker_action(before, new) {
+                    add(action, changed, &|| broker_name(action, new));
+                }
             }
             Change::DeleteBroker(id) => {
                 add(Action::BrokerUnregistered, changed, &|| id.to_string());
@@ -236,20 +241,37 @@ fn cordon_subject(before: &Image, after: &Image, change: &Change) -> Option<(Act
     }
 }
 
-fn broker_action(before: &Image, new: &Broker) -> Action {
-    match before.broker(new.id).filter(|old| old.epoch == new.epoch) {
-        None => Action::BrokerRegistered,
-        Some(old) if !old.fenced && new.fenced => Action::BrokerFenced,
-        Some(old) if !old.is_active() && new.is_active() => Action::BrokerUnfenced,
-        Some(old) if old.is_active() && !new.is_active() => Action::BrokerShuttingDown,
-        Some(_) => Action::BrokerUpdated,
-    }
+fn broker_action(before: &Image, new: &Broker) -> Option<Action> {
+    let cause = |row: &Broker| {
+        let quarantine = row.quarantine.as_ref();
+        quarantine.map(|it| (it.stage, it.origin, it.reason.clone()))
+    };
+    Some(
+        match before.broker(new.id).filter(|old| old.epoch == new.epoch) {
+            None => Action::BrokerRegistered,
+            Some(old) if !old.fenced && new.fenced => Action::BrokerFenced,
+            Some(old) if !old.is_running() && new.is_running() => Action::BrokerUnfenced,
+            Some(old) if old.is_running() && !new.is_running() => Action::BrokerShuttingDown,
+            Some(old) if cause(old) != cause(new) => match new.stage() {
+                Some(Stage::Quarantined) => Action::BrokerQuarantined,
+                Some(Stage::Probation) => Action::BrokerOnProbation,
+                None => Action::BrokerReleased,
+            },
+            Some(old) if old.quarantine != new.quarantine => return None,
+            Some(_) => Action::BrokerUpdated,
+        },
+    )
 }
 
 fn broker_name(action: Action, broker: &Broker) -> String {
     if matches!(action, Action::BrokerRegistered | Action::BrokerUpdated) {
         let (id, address, epoch) = (broker.id, broker.address(), broker.epoch);
         format!("{id} at {address} with epoch {epoch}")
+    } else if let Some(quarantine) = &broker.quarantine
+        && action == Action::BrokerQuarantined
+        && !quarantine.reason.is_empty()
+    {
+        format!("{}: {:?}", broker.id, quarantine.reason)
     } else {
         broker.id.to_string()
     }
@@ -301,6 +323,9 @@ impl fmt::Display for Event {
             Action::BrokerCordoned => ("cordoned", "broker"),
             Action::BrokerDemoted => ("demoted", "broker"),
             Action::BrokerUncordoned => ("uncordoned", "broker"),
+            Action::BrokerQuarantined => ("quarantined", "broker"),
+            Action::BrokerOnProbation => ("started the probation of", "broker"),
+            Action::BrokerReleased => ("released", "broker"),
             Action::UncleanElection => (
                 "unclean leader election may have lost acknowledged records of",
                 "partition",
@@ -337,7 +362,7 @@ mod tests {
     };
     use crate::{
         Batch, BrokerId, DeleteTopic, Envelope, Fingerprint, Idempotency, IdempotencyKey,
-        RegisterBroker, Transaction, UnregisterBroker,
+        RegisterBroker, SetQuarantine, Transaction, UnregisterBroker,
     };
 
     /// Applies the entry, and returns each event with its number of partitions.
@@ -394,6 +419,26 @@ mod tests {
         let broker_id = BrokerId(2);
         let unregister = Command::UnregisterBroker(UnregisterBroker { broker_id });
         check(cluster, unregister, &["unregistered broker 2 [2]"]);
+    }
+
+    #[test]
+    fn quarantine_emits_one_event_per_stage() {
+        let cluster = &mut Cluster::with_brokers(2);
+        cluster.expect(assigned("a", &[&[1, 2]]));
+        for (stage, expected) in [
+            (
+                Some(Stage::Quarantined),
+                "quarantined broker 1: \"why\" [1]",
+            ),
+            (
+                Some(Stage::Probation),
+                "started the probation of broker 1 [0]",
+            ),
+            (None, "released broker 1 [0]"),
+        ] {
+            let command = SetQuarantine::automatic(&cluster.broker(1), stage, "why", 0);
+            check(cluster, command, &[expected]);
+        }
     }
 
     #[test]

@@ -21,14 +21,15 @@ pub fn interval_seconds(image: &Image) -> Option<u64> {
 
 /// Returns the preferred leader elections that would currently succeed, except of demoted brokers.
 pub fn elections(image: &Image) -> impl Iterator<Item = Operation> {
-    let demoted = image.demoted_brokers();
+    let mut excluded = image.demoted_brokers();
+    excluded.extend(image.quarantines().map(|(id, _)| id));
     let imbalanced = image.partitions().filter(|row| !row.has_preferred_leader());
     let imbalanced = imbalanced.take(image.counts().preferred_leader_imbalance);
     imbalanced
         .filter(|row| can_elect_preferred(row))
         .filter(move |row| {
             row.preferred_leader()
-                .is_some_and(|id| !demoted.contains(&id))
+                .is_some_and(|id| !excluded.contains(&id))
         })
         .map(|row| election(row, Election::Preferred))
 }
@@ -57,7 +58,7 @@ pub(crate) fn election(partition: &Partition, election: Election) -> Operation {
     })
 }
 
-/// Whether the preferred replica can take over. There is no need to check that it is active,
+/// Whether the preferred replica can take over. There is no need to check that it is running,
 /// because every ISR member of an online partition is.
 fn can_elect_preferred(partition: &Partition) -> bool {
     let preferred = partition.preferred_leader();

@@ -3,6 +3,7 @@
 use crate::ids::{BrokerEpoch, BrokerId, BrokerIncarnation, FeatureLevel, LogIndex, WallTime};
 use crate::kafka::Registration;
 use crate::names::{FlagName, Host, ListenerName, Rack, SecurityProtocol};
+use crate::quarantine::{Quarantine, Stage};
 use crate::wire::{wire_list, wire_struct};
 
 /// A registered broker. Heartbeats are not replicated; the controller tracks them in memory (see
@@ -38,6 +39,8 @@ pub struct Broker {
     pub shutdown_index: Option<LogIndex>,
     /// `None` unless this is a Kafka broker.
     pub kafka: Option<Box<Registration>>,
+    /// Independent of `fenced` and `shutdown_index`, which describe only the session.
+    pub quarantine: Option<Box<Quarantine>>,
 }
 
 /// A named broker endpoint.
@@ -65,7 +68,7 @@ pub struct BrokerFeatures {
 wire_struct! {
     Broker = Broker {
         id, epoch, incarnation, host, port, rack, fenced, registered_at, registered_index,
-        listeners, features, shutdown_index, kafka,
+        listeners, features, shutdown_index, kafka, quarantine,
     }
 }
 wire_struct! { Listener = Listener { name, host, port, security_protocol } }
@@ -78,10 +81,34 @@ impl Broker {
         format!("{}:{}", self.host, self.port)
     }
 
-    /// Whether the broker is neither fenced nor shutting down, and can therefore be a leader or ISR
-    /// member.
-    pub fn is_active(&self) -> bool {
+    /// Whether the broker is neither fenced nor shutting down.
+    pub fn is_running(&self) -> bool {
         !self.fenced && self.shutdown_index.is_none()
+    }
+
+    /// Whether the broker is running and not quarantined, and can therefore join any ISR.
+    pub fn is_active(&self) -> bool {
+        self.is_running() && !self.is_quarantined()
+    }
+
+    pub fn stage(&self) -> Option<Stage> {
+        self.quarantine.as_ref().map(|it| it.stage)
+    }
+
+    pub fn is_quarantined(&self) -> bool {
+        self.stage() == Some(Stage::Quarantined)
+    }
+
+    /// Whether other brokers and clients see the broker as fenced, and so stop contacting it.
+    pub fn appears_fenced(&self) -> bool {
+        let is_hidden = |it: &Quarantine| it.stage == Stage::Quarantined && !it.keeps_partitions;
+        self.fenced || self.quarantine.as_deref().is_some_and(is_hidden)
+    }
+
+    /// Whether Kafka sees the broker as in a controlled shutdown. Clients can then reach it, but
+    /// leaders do not add it to an ISR.
+    pub fn appears_shutting_down(&self) -> bool {
+        !self.appears_fenced() && !self.is_active()
     }
 
     pub fn supports_level(&self, level: FeatureLevel) -> bool {

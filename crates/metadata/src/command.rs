@@ -35,6 +35,7 @@ mod set_cordon;
 mod set_feature_level;
 mod set_flags;
 mod set_log_comparison;
+mod set_quarantine;
 mod table;
 mod transaction;
 mod unregister_broker;
@@ -74,6 +75,7 @@ pub use self::register_controller::RegisterController;
 pub use self::set_cordon::{DemoteBroker, SetCordon};
 pub use self::set_flags::SetFlags;
 pub use self::set_log_comparison::SetLogComparison;
+pub use self::set_quarantine::{QuarantineCondition, SetQuarantine};
 pub use self::transaction::{Comparison, Relation, Subject, Transaction};
 pub use self::unregister_broker::UnregisterBroker;
 pub use self::update_leader::{Election, UpdateLeader};
@@ -168,6 +170,8 @@ table::commands! { context:
     ADOPT_REPLICAS since 8: AdoptReplicas(adopt: AdoptReplicas) => adopt.decide(context);
     /// Creates or changes a move job, together with the partitions that it moves.
     EDIT_MOVE_JOB since 8: EditMoveJob(edit: Box<EditMoveJob>) => edit.decide(context);
+    /// Quarantines a broker, puts it on probation or releases it.
+    SET_QUARANTINE since 8: SetQuarantine(set: SetQuarantine) => set.decide(context);
 }
 
 impl Command {

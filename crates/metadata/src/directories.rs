@@ -9,6 +9,7 @@ use crate::broker::Broker;
 use crate::ids::{BrokerId, DirectoryId};
 use crate::image::Image;
 use crate::partition::Partition;
+use crate::quarantine::is_barred;
 use crate::wire::{DecodeError, Wire, malformed};
 
 /// The size of an encoded directory ID.
@@ -122,9 +123,11 @@ impl Image {
     }
 }
 
-/// Whether the broker is active and its replica is not in an offline directory.
+/// Whether the replica could lead a partition that has no better candidate.
 pub(crate) fn is_available(image: &Image, partition: &Partition, broker: BrokerId) -> bool {
-    image.is_active(broker) && !is_offline(image, partition, broker)
+    image.is_running(broker)
+        && !is_offline(image, partition, broker)
+        && !is_barred(image, partition, broker)
 }
 
 /// Returns the directories for `replicas`. Those that `old` already has keep theirs. A new replica

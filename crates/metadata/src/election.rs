@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::ids::{BrokerId, DirectoryId};
 use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
-use crate::{directories, eligibility, longest_log, reassignment};
+use crate::{directories, eligibility, longest_log, quarantine, reassignment};
 
 /// The partition state that elections and ISR changes modify.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub(crate) fn after_data_loss(
     broker: BrokerId,
 ) -> Option<Arc<Partition>> {
     let row = eligibility::excluding(old, broker);
-    let new = elect(image, &row, |id| id != broker && image.is_active(id));
+    let new = elect(image, &row, |id| id != broker && image.is_running(id));
     successor(image, old, with_leader_and_isr(image, &row, new))
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn after_assignment(
         }
     };
     row.directories = old.replicas.iter().map(directory_of).collect();
-    let new = elect(image, &row, |id| image.is_active(id));
+    let new = elect(image, &row, |id| image.is_running(id));
     successor(image, old, with_leader_and_isr(image, &row, new))
 }
 
@@ -81,9 +81,15 @@ pub(crate) fn with_leader_and_isr(image: &Image, old: &Partition, new: LeaderAnd
 
 /// Finalises `row` as the next version of `old`, or returns `None` if nothing changes. Every
 /// partition change goes through this function, so a reassignment completes in the same entry that
-/// makes it ready.
+/// makes it ready, and a quarantined broker leaves the ISR as soon as another member can lead.
 pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Option<Arc<Partition>> {
     let mut row = reassignment::completed(image, &row).unwrap_or(row);
+    let must_leave = |id: &BrokerId| quarantine::applies(image, &row, *id);
+    if row.leader.is_some() && row.isr.iter().any(must_leave) {
+        let new = elect(image, &row, |id| row.is_in_sync(id));
+        row = with_leader_and_isr(image, &row, new);
+        row = reassignment::completed(image, &row).unwrap_or(row);
+    }
     row.eligible = eligibility::narrow(image, &row);
     if row == *old {
         return None;
@@ -97,8 +103,9 @@ pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Optio
     Some(Arc::new(row))
 }
 
-/// Computes the leader and ISR for the given set of active brokers. A replica in an offline log
-/// directory counts as inactive. The first matching rule wins:
+/// Computes the leader and ISR for the given set of running brokers. Their replicas are active,
+/// except in an offline log directory, or in quarantine while another can be elected cleanly. The
+/// first matching rule wins:
 ///
 /// 1. An active leader keeps its role; otherwise the first active ISR member is elected. Inactive
 ///    members leave the ISR.
@@ -109,17 +116,28 @@ pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Optio
 /// 5. The partition goes offline. Its ISR members become eligible replicas, or stay in the ISR if
 ///    the partition does not track those. Either way, the first one to return can lead.
 ///
-/// Rules 3 and 4 are skipped where the controller compares logs. See [`longest_log`].
+/// Rules 3 and 4 are skipped where the controller compares logs. See [`longest_log`]. Within a
+/// rule, brokers on probation or in quarantine come last.
 pub(crate) fn elect(
     image: &Image,
     partition: &Partition,
-    is_active: impl Fn(BrokerId) -> bool,
+    is_running: impl Fn(BrokerId) -> bool,
 ) -> LeaderAndIsr {
-    let is_active =
-        |broker: BrokerId| is_active(broker) && !directories::is_offline(image, partition, broker);
+    let is_available = |id: BrokerId| {
+        is_running(id)
+            && !directories::is_offline(image, partition, id)
+            && !quarantine::is_barred(image, partition, id)
+    };
+    let can_take_over = |id: &BrokerId| {
+        partition.has_committed_records(*id) && is_available(*id) && !image.is_quarantined(*id)
+    };
+    let is_replaced = |id: BrokerId| {
+        quarantine::applies(image, partition, id) && partition.replicas.iter().any(can_take_over)
+    };
+    let is_active = |id: BrokerId| is_available(id) && !is_replaced(id);
     let first_active = |may_lead: &dyn Fn(BrokerId) -> bool| {
-        let mut replicas = partition.replicas.iter().copied();
-        replicas.find(|broker| may_lead(*broker) && is_active(*broker))
+        let replicas = partition.replicas.iter().copied();
+        image.first_choice(replicas.filter(|broker| may_lead(*broker) && is_active(*broker)))
     };
     let in_sync = |broker| partition.is_in_sync(broker);
     let current = partition.leader.filter(|leader| is_active(*leader));
@@ -140,7 +158,7 @@ pub(crate) fn elect(
     if let Some(leader) = first_active(&|broker| eligible.contains(&broker)) {
         return alone(leader, partition.recovery);
     }
-    let has_no_candidate = partition.isr.is_empty() && eligible.is_empty();
+    let has_no_candidate = !partition.has_clean_replica();
     let last_leader = partition.last_known_leader().filter(|_| has_no_candidate);
     let unclean = first_active(&|broker| Some(broker) == last_leader)
         .or_else(|| first_active(&|_| true).filter(|_| image.allows_unclean(partition.topic_id)));

@@ -1,6 +1,7 @@
 //! The metadata image, which holds the complete state at one log index. It uses persistent maps, so
 //! cloning is cheap.
 
+mod brokers;
 mod configs;
 mod counts;
 mod isr_changes;
@@ -77,6 +78,8 @@ struct Indexes {
     moving_partitions: OrdSet<PartitionKey>,
     /// The partitions that have a leader and eligible replicas.
     degraded_partitions: OrdSet<PartitionKey>,
+    /// The brokers that are quarantined or on probation.
+    quarantines: Brokers,
     /// Log time never decreases, so index order is also expiry order.
     dedup_by_index: OrdMap<LogIndex, DedupKey>,
 }
@@ -281,8 +284,8 @@ impl Image {
     }
 
     /// Returns the partitions that a change to `min.insync.replicas` can affect: those being
-    /// reassigned, and those with both a leader and eligible replicas. Covers all topics if `topic`
-    /// is `None`.
+    /// reassigned, those with both a leader and eligible replicas, and those in which a
+    /// quarantined broker shares the ISR. Covers all topics if `topic` is `None`.
     pub(crate) fn partitions_depending_on_min_isr(
         &self,
         topic: Option<TopicId>,
@@ -291,8 +294,17 @@ impl Image {
         let (first, last) = topic.map_or(all, |topic| (topic, topic));
         let range = (first, PartitionId(0))..=(last, PartitionId(u32::MAX));
         let moving = self.indexes.moving_partitions.range(range.clone());
-        let degraded = self.indexes.degraded_partitions.range(range);
-        let keys: BTreeSet<&PartitionKey> = moving.chain(degraded).collect();
+        let degraded = self.indexes.degraded_partitions.range(range.clone());
+        let mut keys: BTreeSet<&PartitionKey> = moving.chain(degraded).collect();
+        for broker in self.quarantined_brokers() {
+            let range = (broker.id, *range.start())..=(broker.id, *range.end());
+            let replicas = self.indexes.partitions_by_broker.range(range);
+            let is_shared = |key: &&PartitionKey| {
+                let row = self.partitions.get(*key);
+                row.is_some_and(|row| row.isr.len() > 1 && row.is_in_sync(broker.id))
+            };
+            keys.extend(replicas.map(|(_, key)| key).filter(is_shared));
+        }
         let rows = keys.into_iter().filter_map(|key| self.partitions.get(key));
         rows.collect()
     }
@@ -302,32 +314,6 @@ impl Image {
     pub fn moving_partitions(&self) -> impl Iterator<Item = &Arc<Partition>> {
         let keys = self.indexes.moving_partitions.iter();
         keys.filter_map(|key| self.partitions.get(key))
-    }
-
-    pub fn broker(&self, id: BrokerId) -> Option<&Arc<Broker>> {
-        self.brokers.get(&id)
-    }
-
-    /// Iterates over all brokers in ID order.
-    pub fn brokers(&self) -> impl Iterator<Item = &Arc<Broker>> {
-        self.brokers.values()
-    }
-
-    /// Returns the broker map, which callers can clone and keep without retaining the rest of the
-    /// image.
-    pub fn broker_rows(&self) -> &Brokers {
-        &self.brokers
-    }
-
-    /// Whether the broker is registered, and neither fenced nor shutting down.
-    pub fn is_active(&self, broker: BrokerId) -> bool {
-        self.broker(broker).is_some_and(|broker| broker.is_active())
-    }
-
-    /// Returns the IDs of the active brokers in ascending order.
-    pub fn active_brokers(&self) -> Vec<BrokerId> {
-        let active = self.brokers().filter(|broker| broker.is_active());
-        active.map(|broker| broker.id).collect()
     }
 
     pub fn group(&self, id: &str) -> Option<&Arc<Group>> {

@@ -11,6 +11,7 @@
 //! - `kafka`: the state and rules of a cluster that serves Kafka brokers.
 //! - `wire`, `encoding`, `hash` and `snapshot`: serialisation and the state hash.
 //! - `liveness` and `balance`: broker sessions and periodic elections on the controller.
+//! - `quarantine`: keeping a sick broker out of its partitions.
 //! - `longest_log`: how the controller chooses the leader in an unclean election.
 //! - `min_isr`, `throttle` and `undo`: the configs that change during a copy, and are restored.
 //! - `moves`: the jobs that move replicas.
@@ -52,6 +53,7 @@ mod names;
 mod partition;
 mod placement;
 mod property;
+pub mod quarantine;
 pub mod reassignment;
 mod rejection;
 mod reply;

@@ -330,9 +330,9 @@ fn proposal(
         epoch: broker.epoch,
     };
     if !heartbeat.want_fence && !heartbeat.want_shut_down {
-        return (!broker.is_active() && is_caught_up).then_some(Command::UnfenceBroker(session));
+        return (!broker.is_running() && is_caught_up).then_some(Command::UnfenceBroker(session));
     }
-    if !heartbeat.want_fence && broker.is_active() {
+    if !heartbeat.want_fence && broker.is_running() {
         return Some(Command::ShutDownBroker(session));
     }
     let is_due = !broker.fenced && (heartbeat.want_fence || may_stop());

@@ -77,16 +77,19 @@ pub fn applies(image: &Image, partition: &Partition) -> bool {
     image.compares_logs() && partition.replicas.len() > 1 && brokers.all(|it| it.kafka.is_some())
 }
 
-/// Iterates over the replicas that could be elected now, in assignment order.
+/// Iterates over the replicas that could be elected now, in assignment order, except that those on
+/// probation or in quarantine come last.
 pub fn candidates(image: &Image, partition: &Partition) -> impl Iterator<Item = BrokerId> {
-    let replicas = partition.replicas.iter().copied();
-    replicas.filter(move |id| is_available(image, partition, *id))
+    let mut replicas = partition.replicas.clone();
+    replicas.retain(|id| is_available(image, partition, *id));
+    replicas.sort_by_key(|id| image.stage(*id));
+    replicas.into_iter()
 }
 
 /// Returns the absent replicas that an offline partition is waiting for.
 pub fn awaited(image: &Image, partition: &Partition) -> Vec<BrokerId> {
     let is_awaited = |id: BrokerId| {
-        if has_clean_replica(partition) {
+        if partition.has_clean_replica() {
             partition.has_committed_records(id)
         } else {
             applies(image, partition) || partition.last_known_leader() == Some(id)
@@ -97,14 +100,10 @@ pub fn awaited(image: &Image, partition: &Partition) -> Vec<BrokerId> {
     replicas
 }
 
-fn has_clean_replica(partition: &Partition) -> bool {
-    !partition.isr.is_empty() || !partition.eligible_replicas().is_empty()
-}
-
 /// Returns the last known leader, if it would be elected now without a comparison.
 fn returned_leader(image: &Image, partition: &Partition) -> Option<BrokerId> {
     let leader = partition.last_known_leader();
-    candidates(image, partition).find(|id| Some(*id) == leader && !has_clean_replica(partition))
+    candidates(image, partition).find(|id| Some(*id) == leader && !partition.has_clean_replica())
 }
 
 /// The log ends that brokers have reported.
@@ -311,7 +310,7 @@ impl Elector {
 /// Whether the offline partition gets an unclean election without a request.
 fn is_automatic(image: &Image, partition: &Partition) -> bool {
     applies(image, partition)
-        && (!has_clean_replica(partition) || image.allows_unclean(partition.topic_id))
+        && (!partition.has_clean_replica() || image.allows_unclean(partition.topic_id))
 }
 
 /// Whether the offline partition would have a leader without the comparison.

@@ -145,6 +145,11 @@ impl Partition {
         self.is_in_sync(broker) || self.eligible_replicas().contains(&broker)
     }
 
+    /// Whether any replica, available or not, is known to hold every committed record.
+    pub(crate) fn has_clean_replica(&self) -> bool {
+        !self.isr.is_empty() || !self.eligible_replicas().is_empty()
+    }
+
     /// Whether the change from `old` to this row was an unclean election. Checking for a leader
     /// outside the old ISR is not enough, because a replica can join the ISR and become leader in
     /// the entry that completes a reassignment. A replica can also lose its eligibility in the

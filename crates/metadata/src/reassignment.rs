@@ -19,7 +19,7 @@ pub(crate) fn on_replicas(
     let stays = |leader: BrokerId| isr.contains(&leader).then_some(leader);
     let leader = partition
         .leader
-        .and_then(|leader| stays(leader).or(isr.first().copied()));
+        .and_then(|leader| stays(leader).or_else(|| image.first_choice(isr.iter().copied())));
     Partition {
         directories: directories::place(image, Some(partition), &replicas),
         replicas,
@@ -65,6 +65,7 @@ pub enum WaitReason {
     NoLeader,
     NotRegistered,
     Fenced,
+    Quarantined,
     ShuttingDown,
     Recovering,
     OutOfSync,
@@ -99,18 +100,20 @@ pub fn waits(image: &Image, partition: &Partition) -> Vec<Wait> {
     let explain = |id: BrokerId| match image.broker(id) {
         None => wait(WaitReason::NotRegistered, id),
         Some(broker) if broker.fenced => wait(WaitReason::Fenced, id),
+        Some(broker) if broker.is_quarantined() => wait(WaitReason::Quarantined, id),
         Some(broker) if !broker.is_active() => wait(WaitReason::ShuttingDown, id),
         Some(_) => wait(if_online, id),
     };
     behind.into_iter().map(explain).collect()
 }
 
-/// Returns the brokers that are down and that a reassignment may need: its targets, and its
-/// sources while the partition has no leader to copy from. A move with any is stuck.
+/// Returns the brokers that are down or quarantined and that a reassignment may need: its targets,
+/// and its sources while the partition has no leader to copy from. A move with any is stuck.
 pub fn awaited_brokers(image: &Image, partition: &Partition) -> impl Iterator<Item = BrokerId> {
     partition.replicas.iter().copied().filter(|id| {
         let is_needed = partition.leader.is_none() || partition.target().contains(id);
-        is_needed && image.broker(*id).is_none_or(|broker| broker.fenced)
+        let is_shut_out = image.is_quarantined(*id) && !partition.is_in_sync(*id);
+        is_needed && (is_shut_out || image.broker(*id).is_none_or(|broker| broker.fenced))
     })
 }
 
@@ -120,6 +123,7 @@ impl fmt::Display for Wait {
             WaitReason::NoLeader => "no leader until it returns",
             WaitReason::NotRegistered => "not registered",
             WaitReason::Fenced => "fenced",
+            WaitReason::Quarantined => "quarantined",
             WaitReason::ShuttingDown => "shutting down",
             WaitReason::Recovering => "recovering from an unclean election",
             WaitReason::OutOfSync => "existing replica out of sync",

@@ -3,8 +3,8 @@
 //! `apply` checks these estimates against the state budget, so changing any of them requires a new
 //! feature level. They were measured with a release build.
 //!
-//! Leaders, ISRs and reassignment progress are not counted, so fencing, elections and ISR changes
-//! never grow the state.
+//! Leaders, ISRs, quarantines and reassignment progress are not counted, so fencing, elections and
+//! ISR changes never grow the state.
 
 use crate::broker::{Broker, Listener};
 use crate::dedup::DedupEntry;

@@ -129,16 +129,19 @@ pub enum WaitReason {
     Held,
     /// The job predates a restore or recovery.
     Stale,
+    /// The broker is quarantined.
+    Quarantined,
     /// Any other reason.
     #[default]
     #[serde(other)]
     Other,
 }
 
-const REASONS: [(WaitReason, Cause); 7] = [
+const REASONS: [(WaitReason, Cause); 8] = [
     (WaitReason::NoLeader, Cause::NoLeader),
     (WaitReason::NotRegistered, Cause::NotRegistered),
     (WaitReason::Fenced, Cause::Fenced),
+    (WaitReason::Quarantined, Cause::Quarantined),
     (WaitReason::ShuttingDown, Cause::ShuttingDown),
     (WaitReason::Recovering, Cause::Recovering),
     (WaitReason::OutOfSync, Cause::OutOfSync),

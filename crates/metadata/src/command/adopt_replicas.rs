@@ -208,11 +208,11 @@ impl AdoptedPartition {
     /// The restored state may not know that the complete replicas are online, and must not give up
     /// on them for that reason.
     fn check_election(&self, image: &Image) -> Result<(), Rejection> {
-        let is_active = |id: &BrokerId| image.is_active(*id);
+        let is_running = |id: &BrokerId| image.is_running(*id);
         if let Some(topic) = image.topic_by_id(self.topic_id)
             && image.allows_unclean(topic.id)
-            && !self.complete.iter().any(is_active)
-            && self.replicas.iter().any(is_active)
+            && !self.complete.iter().any(is_running)
+            && self.replicas.iter().any(is_running)
         {
             let rule = "a replica that lacks records would be elected; set \
                         unclean.leader.election.enable=false on the topic until all brokers are back";
@@ -239,7 +239,7 @@ impl AdoptedPartition {
             directories: directories::place(image, Some(&**old), &self.replicas),
             ..**old
         };
-        let new = elect(image, &row, |id| image.is_active(id));
+        let new = elect(image, &row, |id| image.is_running(id));
         successor(image, old, with_leader_and_isr(image, &row, new))
     }
 }

@@ -67,7 +67,7 @@ impl CreatePartitions {
         };
         let mut changes = vec![Change::PutTopic(Arc::new(grown))];
         for (number, replicas) in (topic.partition_count..self.count).zip(replicas) {
-            let row = new_partition(context.image, topic.id, PartitionId(number), replicas)?;
+            let row = new_partition(context.image, topic, PartitionId(number), replicas)?;
             changes.push(Change::PutPartition(Arc::new(row)));
         }
         let reply = Reply::PartitionsCreated(TopicCreated {

@@ -9,7 +9,7 @@ use super::decision::{Context, Decision, count, repeated};
 use super::set_cordon::{check_not_cordoned, closed_brokers};
 use crate::broker::Broker;
 use crate::changes::Change;
-use crate::config::{TopicConfigs, conflicts};
+use crate::config::{MIN_INSYNC_REPLICAS, TopicConfigs, conflicts};
 use crate::directories;
 use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch, PartitionEpoch, PartitionId, TopicId};
 use crate::image::Image;
@@ -107,9 +107,10 @@ impl CreateTopic {
             replication_factor: topic.replication_factor,
         });
         let mut changes = Vec::with_capacity(1 + replicas.len());
-        changes.push(Change::PutTopic(Arc::new(topic)));
+        let topic = Arc::new(topic);
+        changes.push(Change::PutTopic(Arc::clone(&topic)));
         for (partition_id, replicas) in (0..).map(PartitionId).zip(replicas) {
-            let row = new_partition(context.image, self.topic_id, partition_id, replicas)?;
+            let row = new_partition(context.image, &topic, partition_id, replicas)?;
             changes.push(Change::PutPartition(Arc::new(row)));
         }
         Ok(Decision::new(reply, changes))
@@ -215,10 +216,13 @@ fn candidates(image: &Image, replication_factor: u32) -> Result<Vec<Candidate>, 
     let cordoned = closed_brokers(image);
     let open = image.brokers().filter(|row| !cordoned.contains(&row.id));
     let demoted = image.demoted_brokers();
+    // A broker on probation may still be sick, so it counts as fenced unless no other can lead.
+    let is_trusted = |row: &Arc<Broker>| row.is_active() && row.quarantine.is_none();
+    let has_trusted = (image.brokers()).any(|row| is_trusted(row) && !cordoned.contains(&row.id));
     let candidate = |broker: &Arc<Broker>| Candidate {
         id: broker.id,
         rack: broker.rack.clone(),
-        fenced: !broker.is_active(),
+        fenced: !broker.is_active() || (has_trusted && !is_trusted(broker)),
         demoted: demoted.contains(&broker.id),
     };
     let open: Vec<Candidate> = open.map(candidate).collect();
@@ -260,14 +264,21 @@ pub(super) fn check_registered(image: &Image, assigned: &[Vec<BrokerId>]) -> Res
 /// Creates a partition whose ISR is its active replicas, with the first of them as leader.
 pub(super) fn new_partition(
     image: &Image,
-    topic_id: TopicId,
+    topic: &Topic,
     partition_id: PartitionId,
     replicas: Vec<BrokerId>,
 ) -> Result<Partition, Rejection> {
     let mut isr = replicas.clone();
     isr.retain(|broker| image.is_active(*broker));
+    // A broker on probation joins by fetching. If it still cannot, it would stall every write.
+    if isr.iter().any(|id| image.quarantine(*id).is_none()) {
+        isr.retain(|id| image.quarantine(*id).is_none());
+    }
     if isr.is_empty() {
-        let rule = format!("all brokers assigned to partition {partition_id} are fenced");
+        let mut rule = format!("all brokers assigned to partition {partition_id} are fenced");
+        if replicas.iter().any(|id| image.is_quarantined(*id)) {
+            rule += " or quarantined";
+        }
         let given: Vec<u32> = replicas.iter().map(|broker| broker.0).collect();
         let code = RejectionCode::InvalidReplicaAssignment;
         return Err(Rejection::new(
@@ -277,12 +288,23 @@ pub(super) fn new_partition(
             &rule,
         ));
     }
+    let leader = isr.first().copied();
+    // An exempt partition needs every replica, and Kafka would not add a quarantined one later.
+    if replicas.iter().any(|id| image.is_quarantined(*id))
+        && let Some(minimum) = image.topic_setting(topic, MIN_INSYNC_REPLICAS)
+        && minimum
+            .parse::<usize>()
+            .is_ok_and(|it| replicas.len() <= it)
+    {
+        isr.clone_from(&replicas);
+        isr.retain(|id| image.is_running(*id));
+    }
     Ok(Partition {
-        topic_id,
+        topic_id: topic.id,
         partition_id,
         directories: directories::place(image, None, &replicas),
         replicas,
-        leader: isr.first().copied(),
+        leader,
         isr,
         leader_epoch: LeaderEpoch(0),
         partition_epoch: PartitionEpoch(0),

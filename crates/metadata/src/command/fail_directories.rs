@@ -60,7 +60,7 @@ impl FailDirectories {
             return Ok(Decision::for_kafka(Vec::new()));
         }
         let revised = |old: &Arc<Partition>| {
-            let new = elect(image, old, |other| other != id && image.is_active(other));
+            let new = elect(image, old, |other| other != id && image.is_running(other));
             revise(image, old, new).map(Change::PutPartition)
         };
         let mut affected = image.partitions_on_any(&[id]);

@@ -15,6 +15,7 @@ use crate::broker::Broker;
 use crate::changes::Change;
 use crate::election::{elect, revise};
 use crate::ids::{BrokerEpoch, BrokerId};
+use crate::image::Image;
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::reply::{Reply, SessionChanged, SessionsChanged};
@@ -84,8 +85,8 @@ impl SessionState {
     /// effect.
     fn is_new_for(self, broker: &Broker) -> bool {
         match self {
-            Self::Active => !broker.is_active(),
-            Self::ShuttingDown => broker.is_active(),
+            Self::Active => !broker.is_running(),
+            Self::ShuttingDown => broker.is_running(),
             Self::Fenced => !broker.fenced,
         }
     }
@@ -114,23 +115,35 @@ fn set_state(context: &Context<'_>, brokers: &[&Arc<Broker>], state: SessionStat
     let mut changes: Vec<Change> = changed.values().map(put).collect();
     let ids: Vec<BrokerId> = changed.keys().copied().collect();
     // Each partition needs several broker lookups, which are fastest in a sorted list.
-    let mut active = image.active_brokers();
+    let running = image.brokers().filter(|broker| broker.is_running());
+    let mut running: Vec<BrokerId> = running.map(|broker| broker.id).collect();
     let affected = if state == SessionState::Active {
-        active.extend(&ids);
-        active.sort_unstable();
-        image.offline_partitions_on_any(&ids)
+        running.extend(&ids);
+        running.sort_unstable();
+        waiting_for(image, &ids)
     } else {
-        active.retain(|id| !changed.contains_key(id));
+        running.retain(|id| !changed.contains_key(id));
         image.partitions_on_any(&ids)
     };
-    let is_active = |id: BrokerId| active.binary_search(&id).is_ok();
+    let is_running = |id: BrokerId| running.binary_search(&id).is_ok();
     let put = |old: &Arc<Partition>| {
-        let new = elect(image, old, is_active);
+        let new = elect(image, old, is_running);
         revise(image, old, new).map(Change::PutPartition)
     };
     changes.extend(affected.into_iter().filter_map(put));
-    changes.extend(move_to_active(image, &active, context.wall_clock));
+    running.retain(|id| !image.is_quarantined(*id));
+    changes.extend(move_to_active(image, &running, context.wall_clock));
     changes
+}
+
+/// Returns the brokers' partitions that have no leader, or a quarantined one for lack of another.
+fn waiting_for<'a>(image: &'a Image, brokers: &[BrokerId]) -> Vec<&'a Arc<Partition>> {
+    if image.quarantined_brokers().all(|it| it.appears_fenced()) {
+        return image.offline_partitions_on_any(brokers);
+    }
+    let mut rows = image.partitions_on_any(brokers);
+    rows.retain(|row| row.leader.is_none_or(|id| image.is_quarantined(id)));
+    rows
 }
 
 fn partitions_among(changes: &[Change]) -> u32 {

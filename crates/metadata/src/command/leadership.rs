@@ -1,6 +1,7 @@
 //! Classifies the commands that move leadership. They must wait while a Kafka broker is held.
 
 use super::{Command, Operation, UpdateLeader};
+use crate::quarantine::Stage;
 
 impl Command {
     /// Returns the elections that the command requests, in either branch of a transaction.
@@ -40,6 +41,7 @@ impl Command {
             Self::AlterConfigs(alter) => alter.edits_min_isr(),
             Self::OverrideConfigs(write) => write.alter().edits_min_isr(),
             Self::SetLogComparison(set) => !set.enabled,
+            Self::SetQuarantine(set) => set.stage == Some(Stage::Quarantined),
             Self::Batch(batch) => any(&batch.operations),
             Self::Transaction(it) => any(&it.then) || any(&it.otherwise),
             Self::EditMoveJob(it) => any(&it.transaction.then) || any(&it.transaction.otherwise),

@@ -14,6 +14,7 @@ use crate::image::Image;
 use crate::kafka::Registration;
 use crate::names::{ClusterId, Host, Rack};
 use crate::partition::Partition;
+use crate::quarantine::{Origin, Quarantine};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
 use crate::wire::wire_struct;
@@ -214,6 +215,13 @@ impl RegisterBroker {
         if let (Some(new), Some(old)) = (&mut kafka, old.and_then(|old| old.kafka.as_ref())) {
             new.cordoned = new.online_among(&old.cordoned);
         }
+        // A restart is the usual cure, but only an administrator ends a manual quarantine.
+        let quarantine = context.image.quarantine(self.broker_id);
+        let manual = quarantine.filter(|it| it.origin == Origin::Manual);
+        let quarantine = manual.map(|it| Quarantine {
+            keeps_partitions: false,
+            ..it.clone()
+        });
         Broker {
             id: self.broker_id,
             epoch: BrokerEpoch(context.index.0.max(lowest)),
@@ -228,6 +236,7 @@ impl RegisterBroker {
             features: self.features.clone(),
             shutdown_index: None,
             kafka,
+            quarantine: quarantine.map(Box::new),
         }
     }
 

@@ -49,7 +49,7 @@ impl SetLogComparison {
         image.update(&changes)?;
         // Nothing else would elect the partitions that were waiting for a comparison.
         let elected = |old: &Arc<Partition>| {
-            let new = elect(&image, old, |id| image.is_active(id));
+            let new = elect(&image, old, |id| image.is_running(id));
             revise(&image, old, new).map(Change::PutPartition)
         };
         changes.extend(image.offline_partitions().filter_map(elected));

@@ -71,8 +71,8 @@ fn without(image: &Image, partition: &Partition, gone: BrokerId) -> Option<Arc<P
     if eligibility::applies(image, partition) {
         return after_data_loss(image, partition, gone);
     }
-    let is_active = |broker: BrokerId| broker != gone && image.is_active(broker);
-    let mut new = elect(image, partition, is_active);
+    let is_running = |broker: BrokerId| broker != gone && image.is_running(broker);
+    let mut new = elect(image, partition, is_running);
     if new.isr.len() > 1 {
         new.isr.retain(|member| *member != gone);
     }

@@ -3,7 +3,7 @@
 
 use super::body::Body;
 use super::decision::{Context, Decision};
-use crate::directories::{is_available, is_offline};
+use crate::directories::is_offline;
 use crate::election::{LeaderAndIsr, elect, revise};
 use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch, PartitionEpoch, PartitionId};
 use crate::image::Image;
@@ -131,14 +131,13 @@ fn unclean(
     if let Some(leader) = partition.leader {
         return Err(not_needed("type", "UNCLEAN", leader));
     }
-    let new = elect(image, partition, |broker| image.is_active(broker));
+    let new = elect(image, partition, |broker| image.is_running(broker));
     if new.leader.is_some() {
         return Ok(new);
     }
     // In Kafka, the config controls only automatic elections.
-    let mut replicas = partition.replicas.iter().copied();
     if image.serves_kafka()
-        && let Some(first) = replicas.find(|id| is_available(image, partition, *id))
+        && let Some(first) = longest_log::candidates(image, partition).next()
     {
         let leader = match choice {
             Some(choice) if choice.is_current(image, partition) => choice.broker,
@@ -155,7 +154,11 @@ fn unclean(
             recovery: LeaderRecovery::Recovering,
         });
     }
-    let rule = if image.serves_kafka() {
+    let is_held_back = |id: &BrokerId| image.is_running(*id) && image.is_quarantined(*id);
+    let rule = if partition.replicas.iter().any(is_held_back) {
+        "no in-sync replica is available, and a quarantined broker must be released before it can \
+         be elected uncleanly"
+    } else if image.serves_kafka() {
         "every replica is on a fenced broker or in an offline log directory"
     } else if image.allows_unclean(partition.topic_id) {
         "every replica is on a fenced broker"
@@ -171,7 +174,11 @@ fn unclean(
 fn obstacle(image: &Image, partition: &Partition, broker: BrokerId) -> Option<&'static str> {
     if !partition.is_replica(broker) {
         Some("is not a replica of the partition")
-    } else if partition.has_committed_records(broker) && !image.is_active(broker) {
+    } else if image.is_quarantined(broker) {
+        Some("is quarantined")
+    } else if image.quarantine(broker).is_some() {
+        Some("is on probation after a quarantine")
+    } else if partition.has_committed_records(broker) && !image.is_running(broker) {
         Some("is fenced")
     } else if is_offline(image, partition, broker) {
         Some("has its replica in an offline log directory")

@@ -4,7 +4,6 @@
 
 use super::body::Body;
 use super::decision::{Context, Decision, repeated};
-use crate::directories;
 use crate::election::{LeaderAndIsr, revise};
 use crate::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 use crate::image::Image;
@@ -13,6 +12,7 @@ use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
 use crate::topic::TopicRef;
 use crate::wire::{wire_list, wire_struct};
+use crate::{directories, quarantine};
 
 /// An ISR change proposed by a partition's leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -172,8 +172,11 @@ fn check_eligible(
     if broker.fenced {
         return reject("the broker is fenced");
     }
-    if !broker.is_active() {
+    if !broker.is_running() {
         return reject("the broker is shutting down");
+    }
+    if quarantine::applies(image, partition, broker.id) && !partition.is_in_sync(broker.id) {
+        return reject("the broker is quarantined");
     }
     if directories::is_offline(image, partition, member.broker_id) {
         return reject("the replica is in an offline log directory");

@@ -29,6 +29,7 @@ impl Command {
             | Self::AllocateProducerIds(_)
             | Self::AssignDirectories(_)
             | Self::CordonDirectories(_)
+            | Self::SetQuarantine(_)
             | Self::FailDirectories(_) => return 0,
             // An empty batch is a barrier, which must not overtake any command.
             Self::Batch(batch) if batch.operations.is_empty() => 0,

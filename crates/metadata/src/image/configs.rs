@@ -128,7 +128,7 @@ impl Image {
 
     /// Whether a job may move leadership to the broker.
     pub fn accepts_leadership(&self, broker: BrokerId) -> bool {
-        !self.is_cordoned(broker) && !self.is_demoted(broker)
+        !self.is_cordoned(broker) && !self.is_demoted(broker) && self.quarantine(broker).is_none()
     }
 
     /// Returns the demoted brokers, all of which are registered.

@@ -185,11 +185,15 @@ impl Image {
         reindex(&mut self.indexes.degraded_partitions, old, new, is_degraded);
     }
 
-    fn put_broker(&mut self, broker: &Arc<Broker>) {
+    pub(crate) fn put_broker(&mut self, broker: &Arc<Broker>) {
         self.hash_in(Row::Broker(broker));
         *self.broker_count(broker.fenced) += 1;
         if let Some(old) = self.brokers.insert(broker.id, Arc::clone(broker)) {
             self.forget_broker(&old);
+        }
+        if broker.quarantine.is_some() {
+            let index = &mut self.indexes.quarantines;
+            index.insert(broker.id, Arc::clone(broker));
         }
     }
 
@@ -201,6 +205,7 @@ impl Image {
 
     fn forget_broker(&mut self, old: &Broker) {
         self.unhash(Row::Broker(old));
+        self.indexes.quarantines.remove(&old.id);
         *self.broker_count(old.fenced) -= 1;
     }
 

@@ -352,7 +352,7 @@ fn check_partition(image: &Image, row: &Partition) {
         "an offline partition must have a leader candidate: {row:?}"
     );
     check_eligible(image, row);
-    let active = |id: &BrokerId| image.is_active(*id);
+    let active = |id: &BrokerId| image.is_running(*id);
     let ended_together = row.leader.is_none() && image.feature_level() >= FeatureLevel(2);
     assert!(
         row.isr.len() == 1 || ended_together || row.isr.iter().all(active),
@@ -398,13 +398,13 @@ fn check_eligible(image: &Image, row: &Partition) {
         // over here, and loses its eligibility when it registers with one.
         let was_last_in_sync = row.leader.is_none() && eligible.replicas.len() == 1;
         assert!(image.broker(*id).is_some() || was_last_in_sync, "{row:?}");
-        assert!(row.leader.is_some() || !image.is_active(*id), "{row:?}");
+        assert!(row.leader.is_some() || !image.is_running(*id), "{row:?}");
     }
     assert_eq!(eligible.last_leader.is_some(), row.leader.is_none());
     assert!(eligible.last_leader.is_none_or(|id| row.is_replica(id)));
 }
 
-fn check_image(image: &Image) {
+pub(super) fn check_image(image: &Image) {
     assert_eq!(image.state_hash(), image.rehash());
     assert_eq!(image.counts(), recount(image));
     for row in image.partitions() {
@@ -466,7 +466,9 @@ fn check_epochs(before: &Image, after: &Image) {
             "{old:?} {row:?}"
         );
         let is_clean = row.leader.is_none_or(|id| old.has_committed_records(id))
-            || row.isr.iter().any(|member| old.is_in_sync(*member));
+            || row.isr.iter().any(|member| old.is_in_sync(*member))
+            // A quarantined leader gives way in the entry in which it adds a follower.
+            || old.leader.is_some_and(|id| after.is_quarantined(id) && after.is_running(id));
         assert!(
             is_clean || row.recovery == LeaderRecovery::Recovering,
             "{old:?} {row:?}"
@@ -504,7 +506,7 @@ fn envelope(cluster: &Cluster, command: Command, key: Option<(u8, u8)>) -> Envel
     envelope
 }
 
-fn through_snapshot(image: &Image) -> Image {
+pub(super) fn through_snapshot(image: &Image) -> Image {
     let mut reader = snapshot::Reader::new();
     let Ok(()) = snapshot::write(image, |piece| -> Result<(), Infallible> {
         reader.push(piece).unwrap();

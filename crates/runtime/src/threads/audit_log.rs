@@ -98,6 +98,7 @@ mod tests {
             features: None,
             shutdown_index: None,
             kafka: None,
+            quarantine: None,
         };
         let account = Principal::parse(account).unwrap();
         let rows = [Change::PutBroker(Arc::new(broker))];

@@ -1,7 +1,8 @@
-//! Encodes and decodes the JSON columns that only Kafka brokers fill.
+//! Encodes and decodes the JSON columns with the state of Kafka brokers, and with quarantines.
 
 use dmq_metadata::kafka::{BrokerFeature, Registration};
-use dmq_metadata::{Broker, Directories, DirectoryId, Partition};
+use dmq_metadata::quarantine::{Origin, Quarantine, Stage};
+use dmq_metadata::{Broker, Directories, DirectoryId, Partition, WallTime};
 use serde_json::{Value, json};
 
 use super::{SqlError, SqlRow};
@@ -18,7 +19,18 @@ pub(crate) fn directories_text(partition: &Partition) -> Option<String> {
 
 /// Encodes the `kafka` column of `brokers`.
 pub(crate) fn kafka_text(broker: &Broker) -> Option<String> {
-    let kafka = broker.kafka.as_ref()?;
+    let mut object = broker.kafka.as_deref().map(registration_object);
+    if let Some(it) = &broker.quarantine {
+        object.get_or_insert_default()["quarantine"] = json!({
+            "probation": it.stage == Stage::Probation, "automatic": it.origin == Origin::Automatic,
+            "reason": it.reason, "sinceMs": it.since.0, "strikes": it.strikes,
+            "keepsPartitions": it.keeps_partitions,
+        });
+    }
+    object.as_ref().map(Value::to_string)
+}
+
+fn registration_object(kafka: &Registration) -> Value {
     let shown = |range: &BrokerFeature| {
         json!({
             "name": range.name, "min": range.min, "max": range.max,
@@ -30,7 +42,7 @@ pub(crate) fn kafka_text(broker: &Broker) -> Option<String> {
     if !kafka.cordoned.is_empty() {
         object["cordonedLogDirectories"] = ids(&kafka.cordoned);
     }
-    Some(object.to_string())
+    object
 }
 
 pub(super) fn directories(row: &impl SqlRow) -> Result<Directories, SqlError> {
@@ -46,20 +58,43 @@ pub(super) fn directories(row: &impl SqlRow) -> Result<Directories, SqlError> {
     Ok(found.unwrap_or_default())
 }
 
-pub(super) fn kafka(row: &impl SqlRow) -> Result<Option<Box<Registration>>, SqlError> {
+type KafkaColumn = (Option<Box<Registration>>, Option<Box<Quarantine>>);
+
+pub(super) fn kafka(row: &impl SqlRow) -> Result<KafkaColumn, SqlError> {
     let parse = |value: &Value| {
-        let features = value["features"].as_array()?.iter();
-        let directories = value["logDirectories"].as_array()?.iter();
-        let cordoned = value["cordonedLogDirectories"].as_array();
-        let cordoned = cordoned.into_iter().flatten();
-        Some(Box::new(Registration {
-            features: features.map(feature).collect::<Option<_>>()?,
-            directories: directories.map(directory).collect::<Option<_>>()?,
-            cordoned: cordoned.map(directory).collect::<Option<_>>()?,
-        }))
+        let (kafka, quarantine) = (registration(value), quarantine(&value["quarantine"]));
+        let is_valid = (kafka.is_some() || quarantine.is_some())
+            && kafka.is_none() == value["features"].is_null()
+            && quarantine.is_none() == value["quarantine"].is_null();
+        is_valid.then(|| (kafka.map(Box::new), quarantine.map(Box::new)))
     };
-    let expected = "expected lists of features and log directories";
-    nullable(row, "kafka", expected, parse)
+    let expected = "expected lists of features and log directories, a quarantine or both";
+    Ok(nullable(row, "kafka", expected, parse)?.unwrap_or_default())
+}
+
+fn registration(value: &Value) -> Option<Registration> {
+    let features = value["features"].as_array()?.iter();
+    let directories = value["logDirectories"].as_array()?.iter();
+    let cordoned = value["cordonedLogDirectories"].as_array();
+    let cordoned = cordoned.into_iter().flatten();
+    Some(Registration {
+        features: features.map(feature).collect::<Option<_>>()?,
+        directories: directories.map(directory).collect::<Option<_>>()?,
+        cordoned: cordoned.map(directory).collect::<Option<_>>()?,
+    })
+}
+
+fn quarantine(value: &Value) -> Option<Quarantine> {
+    let probation = value["probation"].as_bool()?.then_some(Stage::Probation);
+    let automatic = value["automatic"].as_bool()?.then_some(Origin::Automatic);
+    Some(Quarantine {
+        stage: probation.unwrap_or(Stage::Quarantined),
+        origin: automatic.unwrap_or(Origin::Manual),
+        reason: value["reason"].as_str()?.to_owned(),
+        since: WallTime(value["sinceMs"].as_i64()?),
+        strikes: value["strikes"].as_u64()?.try_into().ok()?,
+        keeps_partitions: value["keepsPartitions"].as_bool()?,
+    })
 }
 
 fn feature(value: &Value) -> Option<BrokerFeature> {

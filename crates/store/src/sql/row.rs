@@ -100,6 +100,7 @@ pub(super) fn broker(row: &impl SqlRow, level: FeatureLevel) -> Result<Broker, S
         features: None,
         shutdown_index: None,
         kafka: None,
+        quarantine: None,
     };
     if level >= FeatureLevel::CONTROLLER_WORK {
         let shutdown_index: Option<i64> = row.value("shutdown_index")?;
@@ -108,7 +109,7 @@ pub(super) fn broker(row: &impl SqlRow, level: FeatureLevel) -> Result<Broker, S
         broker.features = broker_json::features(row)?;
     }
     if level >= FeatureLevel::DATA_PROTECTION {
-        broker.kafka = kafka_json::kafka(row)?;
+        (broker.kafka, broker.quarantine) = kafka_json::kafka(row)?;
     }
     Ok(broker)
 }

@@ -1,0 +1,214 @@
+//! `SET_QUARANTINE` quarantines a broker, puts it on probation or releases it. See
+//! [`crate::quarantine`].
+
+use std::sync::Arc;
+
+use super::Command;
+use super::body::Body;
+use super::decision::{Context, Decision, count};
+use super::groups::move_to_active;
+use crate::broker::Broker;
+use crate::changes::Change;
+use crate::ids::{BrokerEpoch, BrokerId};
+use crate::image::Image;
+use crate::quarantine::{self, Origin, Quarantine, REASON_BYTES_MAX, Stage};
+use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::{Reply, SessionsChanged};
+use crate::wire::wire_struct;
+
+/// A request to change the quarantine of a registered broker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetQuarantine {
+    pub broker_id: BrokerId,
+    /// `None` releases the broker.
+    pub stage: Option<Stage>,
+    /// An empty reason keeps the stored one.
+    pub reason: String,
+    pub strikes: u32,
+    /// `None` if an administrator sent the request.
+    pub automatic: Option<QuarantineCondition>,
+}
+
+/// The state of the broker on which the controller based its decision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QuarantineCondition {
+    pub epoch: BrokerEpoch,
+    pub stage: Option<Stage>,
+}
+
+impl Body for SetQuarantine {
+    fn check(&self) -> Result<(), Rejection> {
+        let code = RejectionCode::InvalidRequest;
+        if self.reason.len() > REASON_BYTES_MAX || self.reason.contains(char::is_control) {
+            let rule =
+                format!("must have at most {REASON_BYTES_MAX} bytes and no control characters");
+            return Err(Rejection::new(code, "reason", &self.reason, &rule));
+        }
+        if self.stage == Some(Stage::Probation) && self.automatic.is_none() {
+            let rule = "only the controller puts a broker on probation";
+            return Err(Rejection::new(code, "stage", "PROBATION", rule));
+        }
+        Ok(())
+    }
+
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let body = Self {
+            broker_id: BrokerId(1),
+            stage: Some(Stage::Quarantined),
+            reason: "why".to_owned(),
+            strikes: 2,
+            automatic: Some(QuarantineCondition {
+                epoch: BrokerEpoch(3),
+                stage: Some(Stage::Probation),
+            }),
+        };
+        let reply = Reply::SessionsChanged(SessionsChanged {
+            brokers_changed: 1,
+            partitions_changed: 4,
+        });
+        Some((body, reply))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        let stage = (!rng.once_in(3)).then_some(Stage::Quarantined);
+        Some(Self::new(BrokerId(rng.scaled(6)), stage, "why"))
+    }
+}
+
+impl SetQuarantine {
+    /// Returns an administrator's request to quarantine a broker.
+    pub fn manual(broker_id: BrokerId, reason: &str) -> Command {
+        Command::SetQuarantine(Self::new(broker_id, Some(Stage::Quarantined), reason))
+    }
+
+    /// Returns an administrator's request to end any quarantine or probation.
+    pub fn release(broker_id: BrokerId) -> Command {
+        Command::SetQuarantine(Self::new(broker_id, None, ""))
+    }
+
+    /// Returns the controller's request, which is rejected if `broker` is out of date by then.
+    pub fn automatic(broker: &Broker, stage: Option<Stage>, reason: &str, strikes: u32) -> Command {
+        let reason = &reason[..reason.floor_char_boundary(REASON_BYTES_MAX)];
+        let reason = reason.replace(char::is_control, " ");
+        Command::SetQuarantine(Self {
+            strikes,
+            automatic: Some(QuarantineCondition {
+                epoch: broker.epoch,
+                stage: broker.stage(),
+            }),
+            ..Self::new(broker.id, stage, &reason)
+        })
+    }
+
+    fn new(broker_id: BrokerId, stage: Option<Stage>, reason: &str) -> Self {
+        Self {
+            broker_id,
+            stage,
+            reason: reason.to_owned(),
+            strikes: 0,
+            automatic: None,
+        }
+    }
+
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let (image, id) = (context.image, self.broker_id);
+        let old = context.registered(id)?;
+        if let Some(condition) = self.automatic {
+            self.check_automatic(context, condition)?;
+        }
+        let (mut changes, mut keeps_partitions) = (Vec::new(), false);
+        if self.stage == Some(Stage::Quarantined) {
+            let assumed = quarantine::assuming_quarantine(image, id);
+            for partition in image.partitions_on_any(&[id]) {
+                let revised = quarantine::evict(&assumed, partition, id);
+                let row: &Arc<_> = revised.as_ref().unwrap_or(partition);
+                keeps_partitions |= quarantine::serves(row, id);
+                changes.extend(revised.map(Change::PutPartition));
+            }
+        }
+        let row = Arc::new(Broker {
+            quarantine: self.quarantine(context, keeps_partitions).map(Box::new),
+            ..Broker::clone(old)
+        });
+        let mut after = image.clone();
+        after.put_broker(&row);
+        // A release is accepted during a hold, but must not move leadership then.
+        if row.is_active() && !old.is_active() && image.active_holds().next().is_none() {
+            changes.extend(take_over(&after, id));
+        }
+        let reply = Reply::SessionsChanged(SessionsChanged {
+            brokers_changed: u32::from(row != *old),
+            partitions_changed: count(changes.len()),
+        });
+        if row != *old {
+            changes.insert(0, Change::PutBroker(row));
+            changes.extend(move_to_active(
+                image,
+                &after.active_brokers(),
+                context.wall_clock,
+            ));
+        }
+        Ok(Decision::new(reply, changes))
+    }
+
+    fn quarantine(&self, context: &Context<'_>, keeps_partitions: bool) -> Option<Quarantine> {
+        let (stage, old) = (self.stage?, context.image.quarantine(self.broker_id));
+        let same_reason = old.filter(|_| self.reason.is_empty());
+        let same_stage = old.filter(|old| old.stage == stage);
+        Some(Quarantine {
+            stage,
+            origin: self.automatic.map_or(Origin::Manual, |_| Origin::Automatic),
+            reason: same_reason.map_or(&self.reason, |old| &old.reason).clone(),
+            since: same_stage.map_or(context.wall_clock, |old| old.since),
+            strikes: self.strikes,
+            keeps_partitions,
+        })
+    }
+
+    /// The controller decided on an older image, so the rules that make it safe are checked here.
+    fn check_automatic(
+        &self,
+        context: &Context<'_>,
+        condition: QuarantineCondition,
+    ) -> Result<(), Rejection> {
+        let (image, id) = (context.image, self.broker_id);
+        let broker = context.broker(id, condition.epoch)?;
+        let origin = |id: BrokerId| image.quarantine(id).map(|it| it.origin);
+        let mut quarantined = image.quarantined_brokers();
+        let rule = if origin(id) == Some(Origin::Manual) {
+            "an administrator has quarantined the broker"
+        } else if broker.stage() != condition.stage {
+            "the broker's quarantine has changed"
+        } else if self.stage != Some(Stage::Quarantined) || broker.is_quarantined() {
+            return Ok(());
+        } else if !broker.is_running() {
+            "the broker is fenced or shutting down"
+        } else if quarantined.any(|other| origin(other.id) == Some(Origin::Automatic)) {
+            "the controller has already quarantined another broker"
+        } else if quarantine::assess(image, id).can_be_spared() {
+            return Ok(());
+        } else {
+            "a partition needs the broker to reach its minimum ISR"
+        };
+        Err(Rejection::new(
+            RejectionCode::InvalidRequest,
+            "brokerId",
+            id,
+            rule,
+        ))
+    }
+}
+
+/// Lets a released broker replace the quarantined leaders that had no other clean candidate.
+fn take_over(image: &Image, broker: BrokerId) -> impl Iterator<Item = Change> {
+    let partitions = image.partitions_on_any(&[broker]).into_iter();
+    partitions.filter_map(move |old| {
+        let leader = old.leader.filter(|id| image.is_quarantined(*id))?;
+        quarantine::evict(image, old, leader).map(Change::PutPartition)
+    })
+}
+
+wire_struct! { SetQuarantine = SetQuarantine { broker_id, stage, reason, strikes, automatic } }
+wire_struct! { QuarantineCondition = QuarantineCondition { epoch, stage } }

@@ -1,0 +1,213 @@
+//! Quarantines, which keep a broker from leading and out of the ISRs although its session is alive.
+//!
+//! A quarantine is independent of the session, so `apply` knows whether the broker could still
+//! serve. Starting one takes no partition offline: the broker is not removed from the partitions that
+//! are [exempt](is_exempt), and leads those for which it is the only clean candidate. The others
+//! have one in-sync replica fewer, so they tolerate one failure or restart fewer.
+
+use std::sync::Arc;
+
+use crate::broker::Broker;
+use crate::changes::Change;
+use crate::directories::is_offline;
+use crate::election::{elect, revise};
+use crate::eligibility::minimum_isr;
+use crate::ids::{BrokerId, WallTime};
+use crate::image::Image;
+use crate::longest_log::candidates;
+use crate::partition::{Partition, PartitionKey};
+use crate::wire::{wire_choice, wire_struct};
+
+pub const REASON_BYTES_MAX: usize = 512;
+
+/// A broker's quarantine, or the probation that follows an automatic one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Quarantine {
+    pub stage: Stage,
+    pub origin: Origin,
+    pub reason: String,
+    /// When this stage started, for display only.
+    pub since: WallTime,
+    /// How often the broker has failed again, which sets the controller's backoff.
+    pub strikes: u32,
+    /// Whether the broker has been in the ISR of an online partition while quarantined. Clients and
+    /// followers must then be able to find it, so it cannot appear as fenced. Only a restart or a
+    /// repeated request clears this.
+    pub keeps_partitions: bool,
+}
+
+/// Elections prefer brokers without a stage, and then follow this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stage {
+    /// The broker joins ISRs, but is elected only as the last choice.
+    Probation,
+    Quarantined,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// Lasts until an administrator releases the broker.
+    Manual,
+    /// Also ends with a restart, or when the controller releases the broker.
+    Automatic,
+}
+
+wire_struct! {
+    Quarantine = Quarantine { stage, origin, reason, since, strikes, keeps_partitions }
+}
+wire_choice! { "quarantine stage": Stage { Quarantined = 0, Probation = 1 } }
+wire_choice! { "quarantine origin": Origin { Manual = 0, Automatic = 1 } }
+
+/// What a broker's quarantine means for its partitions. The lists are sorted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Assessment {
+    pub leaders_moved: u32,
+    /// Includes `leaders_moved`.
+    pub isrs_left: u32,
+    /// The broker stays in the ISR, because these are exempt or have no other clean candidate.
+    pub kept: Vec<PartitionKey>,
+    /// These would fall below their minimum ISR.
+    pub below_minimum: Vec<PartitionKey>,
+    /// Too few other replicas are available to reach the minimum ISR of a partition that is not
+    /// exempt, or none is available for an offline one that allows unclean elections.
+    pub needed: Vec<PartitionKey>,
+    /// These are below their minimum ISR until available followers catch up, as is normal just
+    /// after the election of an eligible replica. None of them is exempt.
+    pub lagging: Vec<PartitionKey>,
+    /// These are exempt, and below their minimum ISR until the broker rejoins it.
+    pub blocked: Vec<PartitionKey>,
+}
+
+impl Assessment {
+    /// Whether the controller may quarantine the broker by itself.
+    pub fn can_be_spared(&self) -> bool {
+        self.below_minimum.is_empty() && self.needed.is_empty()
+    }
+
+    fn add(&mut self, image: &Image, old: &Partition, broker: BrokerId) {
+        let revised = evict(image, old, broker);
+        let row = revised.as_deref().unwrap_or(old);
+        let (key, minimum) = (row.key(), minimum_isr(image, row));
+        let is_kept = row.is_in_sync(broker);
+        if is_kept {
+            self.kept.push(key);
+        } else {
+            self.isrs_left += u32::from(old.is_in_sync(broker));
+            self.leaders_moved += u32::from(old.leader == Some(broker));
+        }
+        if row.isr.len() >= minimum + usize::from(is_kept) {
+            return;
+        }
+        if (row.isr.len() + 1..=old.isr.len()).contains(&minimum) {
+            self.below_minimum.push(key);
+        }
+        // A replica that is being added may need hours to catch up.
+        let can_help = |id: BrokerId| {
+            (row.has_committed_records(id) || row.original().contains(&id))
+                && !is_offline(image, row, id)
+        };
+        if !can_help(broker) {
+            return;
+        }
+        let others = row.replicas.iter().filter(|id| image.is_active(**id));
+        if is_exempt(image, row) {
+            self.blocked.extend((!is_kept).then_some(key));
+        } else if others.filter(|id| can_help(**id)).count() < minimum {
+            self.needed.push(key);
+        } else if !is_kept {
+            self.lagging.push(key);
+        }
+    }
+}
+
+/// Assesses a broker's current or possible quarantine. This visits all its partitions.
+pub fn assess(image: &Image, broker: BrokerId) -> Assessment {
+    let image = assuming_quarantine(image, broker);
+    let mut assessment = Assessment::default();
+    for partition in image.partitions_on_any(&[broker]) {
+        if partition.leader.is_some() {
+            assessment.add(&image, partition, broker);
+        } else if image.allows_unclean(partition.topic_id)
+            && !is_offline(&image, partition, broker)
+            && candidates(&image, partition).next().is_none()
+        {
+            // The topic puts availability first, and would have a leader without the quarantine.
+            assessment.needed.push(partition.key());
+        }
+    }
+    assessment
+}
+
+/// Whether another failure has made the broker necessary, so that an automatic quarantine must end.
+pub fn is_needed(image: &Image, broker: BrokerId) -> bool {
+    image.is_running(broker) && !assess(image, broker).needed.is_empty()
+}
+
+/// Whether the partition can never spare a replica, so that quarantines leave its ISR alone.
+pub fn is_exempt(image: &Image, partition: &Partition) -> bool {
+    partition.original().len() <= image.min_insync_replicas(partition.topic_id) as usize
+}
+
+/// Whether the broker must leave the partition to the other replicas, if one of them can lead. A
+/// replica that is being added is never exempt, or the move would complete onto a sick broker.
+pub(crate) fn applies(image: &Image, partition: &Partition, broker: BrokerId) -> bool {
+    image.is_quarantined(broker)
+        && !(is_exempt(image, partition) && partition.original().contains(&broker))
+}
+
+/// Whether the broker must not be elected even uncleanly. Its quarantine may be why it lacks records
+/// that another replica has.
+pub(crate) fn is_barred(image: &Image, partition: &Partition, broker: BrokerId) -> bool {
+    image.is_quarantined(broker)
+        && partition.has_clean_replica()
+        && !partition.has_committed_records(broker)
+}
+
+/// Returns a copy of the image in which elections treat the broker as quarantined.
+pub(crate) fn assuming_quarantine(image: &Image, broker: BrokerId) -> Image {
+    let mut copy = image.clone();
+    if let Some(old) = image.broker(broker) {
+        let mut row = Broker::clone(old);
+        row.quarantine = Some(Box::new(Quarantine {
+            stage: Stage::Quarantined,
+            origin: Origin::Manual,
+            reason: String::new(),
+            since: WallTime(0),
+            strikes: 0,
+            keeps_partitions: false,
+        }));
+        copy.put_broker(&Arc::new(row));
+    }
+    copy
+}
+
+/// Returns the partition without a broker that `image` has quarantined, or `None` if nothing changes.
+pub(crate) fn evict(image: &Image, old: &Partition, broker: BrokerId) -> Option<Arc<Partition>> {
+    if !serves(old, broker) {
+        return None;
+    }
+    revise(image, old, elect(image, old, |id| image.is_running(id)))
+}
+
+pub(crate) fn serves(partition: &Partition, broker: BrokerId) -> bool {
+    partition.leader.is_some() && partition.is_in_sync(broker)
+}
+
+/// Sets [`Quarantine::keeps_partitions`] for the brokers that `changes` put back into an ISR.
+pub(crate) fn mark_kept(image: &Image, changes: &mut Vec<Change>) {
+    for old in image.quarantined_brokers() {
+        let is_kept = |it: &Change| matches!(it, Change::PutPartition(row) if serves(row, old.id));
+        if !old.appears_fenced() || !changes.iter().any(is_kept) {
+            continue;
+        }
+        let is_row = |it: &Change| matches!(it, Change::PutBroker(row) if row.id == old.id);
+        if !changes.iter().any(is_row) {
+            changes.insert(0, Change::PutBroker(Arc::clone(old)));
+        }
+        if let Some(Change::PutBroker(row)) = changes.iter_mut().find(|it| is_row(it))
+            && let Some(quarantine) = &mut Arc::make_mut(row).quarantine
+        {
+            quarantine.keeps_partitions = true;
+        }
+    }
+}
