@@ -175,7 +175,10 @@ impl Sessions {
     /// the cause may be a firewall in front of all brokers.
     pub fn dismiss_total_crash(&mut self, now: u64, brokers: &Brokers) {
         let is_serving = |id: &BrokerId| brokers.get(id).is_some_and(|broker| !broker.fenced);
-        let mut all = self.last_seen.iter();
+        let mut all = self
+            .last_seen
+            .iter()
+            .filter(|(id, _)| !is_quarantined(brokers, **id));
         if !all.any(|(id, last_seen)| is_serving(id) && !self.has_ended(now, last_seen)) {
             let serving = self.last_seen.iter_mut().filter(|(id, _)| is_serving(id));
             serving.for_each(|(_, last_seen)| last_seen.has_crashed = false);
@@ -265,7 +268,8 @@ impl Sessions {
     }
 
     /// Whether a broker in controlled shutdown can stop. It keeps serving until all active brokers
-    /// have seen the new leaders, for at most one session timeout.
+    /// have seen the new leaders, for at most one session timeout. It does not wait for a
+    /// quarantined broker, which may be unable to read the log.
     fn may_stop(&self, now: u64, brokers: &Brokers, stopping: &Broker) -> bool {
         let last_seen = |broker: &Broker| self.last_seen.get(&broker.id);
         let has_read = |broker: &Broker| {
@@ -292,8 +296,9 @@ impl Sessions {
         };
         let serving = self.last_seen.iter();
         let serving = serving.filter(|last_seen| serves(brokers, session(*last_seen)));
-        let (ended, others): (Vec<_>, Vec<_>) =
+        let (ended, mut others): (Vec<_>, Vec<_>) =
             serving.partition(|(_, last_seen)| self.has_ended(now, last_seen));
+        others.retain(|(id, _)| !is_quarantined(brokers, **id));
         let is_quiet =
             |(_, last_seen): &(_, &LastSeen)| silence(last_seen) >= self.timeout - self.timeout / 3;
         if !others.is_empty() && others.iter().all(is_quiet) {
@@ -337,6 +342,11 @@ fn proposal(
     }
     let is_due = !broker.fenced && (heartbeat.want_fence || may_stop());
     is_due.then_some(Command::FenceBroker(session))
+}
+
+/// Such a broker sends heartbeats, but is out of the ISRs and cannot take over from another.
+fn is_quarantined(brokers: &Brokers, id: BrokerId) -> bool {
+    brokers.get(&id).is_some_and(|it| it.is_quarantined())
 }
 
 /// Whether the session's epoch is current and the broker is unfenced.

@@ -102,7 +102,8 @@ fn translate(
 fn complete(item: &mut PartitionData, leader: BrokerId, outcome: Outcome) {
     let id = |broker: &BrokerId| messages::BrokerId(int32(broker.0));
     match outcome {
-        // The change completed a reassignment that removed the sender.
+        // The change completed a reassignment that removed the sender, or the sender is quarantined
+        // and now has a successor.
         Ok(Reply::PartitionUpdated(row)) if row.leader != Some(leader) => {
             item.error_code = ResponseError::NewLeaderElected.code();
         }

@@ -34,7 +34,7 @@ pub fn plan(
     let is_known = offset.is_ok_and(|offset| offset < image.kafka_offset());
     // With no leadership to move, there is nothing for the other brokers to catch up with.
     let can_stop_now =
-        request.want_shut_down && broker.is_some_and(|it| it.is_active() && !leads(image, it));
+        request.want_shut_down && broker.is_some_and(|it| it.is_running() && !leads(image, it));
     let heartbeat = Heartbeat {
         broker_id: BrokerId(broker_id),
         epoch: Some(epoch),

@@ -3,7 +3,8 @@
 use dmq_metadata::kafka::FEATURES;
 use dmq_metadata::{
     AlterReassignment, Broker, BrokerId, BrokerSession, Command, CreateTopic, DirectoryId,
-    LogIndex, OPERATIONS_MAX, PartitionId, TopicConfigs, TopicId, TopicLayout, TopicRef,
+    LogIndex, OPERATIONS_MAX, PartitionId, SetQuarantine, TopicConfigs, TopicId, TopicLayout,
+    TopicRef,
 };
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
@@ -307,6 +308,18 @@ fn broker_that_leads_nothing_shuts_down_without_waiting() {
         controller.step(&request).1.want_fence
     };
     assert_eq!((is_fenced_now(1), is_fenced_now(2)), (false, true));
+}
+
+#[test]
+fn quarantined_broker_shuts_down_without_waiting_unless_it_still_leads() {
+    for (replicas, is_fenced_now) in [(&[1, 2][..], true), (&[1], false)] {
+        let mut controller = Controller::with_topic(1, replicas);
+        controller
+            .run(SetQuarantine::manual(BrokerId(1), ""))
+            .unwrap();
+        let request = controller.heartbeat(1).with_want_shut_down(true);
+        assert_eq!(controller.step(&request).1.want_fence, is_fenced_now);
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::fixtures::{Cluster, register, registration};
 use crate::RejectionCode::{BrokerIdNotRegistered, StaleBrokerEpoch};
 use crate::liveness::{Heartbeat, Sessions};
-use crate::{BrokerEpoch, BrokerId, Command, LogIndex, RegisterBroker};
+use crate::{BrokerEpoch, BrokerId, Command, LogIndex, RegisterBroker, SetQuarantine};
 
 const TIMEOUT: u64 = 9;
 
@@ -180,4 +180,19 @@ fn expiry_of_the_old_session_does_not_fence_a_restarted_broker() {
     cluster.expect(Command::RegisterBroker(run));
     cluster.unfence(1);
     assert_eq!(overdue_ids(&sessions, 9, &cluster), Vec::<u32>::new());
+}
+
+#[test]
+fn quarantined_broker_does_not_count_as_one_that_can_take_over() {
+    let mut cluster = Cluster::with_brokers(3);
+    cluster.expect(SetQuarantine::manual(BrokerId(3), ""));
+    let brokers = cluster.image.broker_rows();
+    let mut sessions = Sessions::new(TIMEOUT, 100, brokers);
+    sessions.heartbeat(101, brokers, &beat(2)).unwrap();
+    assert!(sessions.crash(cluster.session(1)) && sessions.crash(cluster.session(2)));
+    sessions.dismiss_total_crash(102, brokers);
+    assert_eq!(overdue_ids(&sessions, 102, &cluster), Vec::<u32>::new());
+    sessions.heartbeat(108, brokers, &beat(3)).unwrap();
+    assert_eq!(overdue_ids(&sessions, 109, &cluster), Vec::<u32>::new());
+    assert_eq!(overdue_ids(&sessions, 110, &cluster), [1, 2]);
 }

@@ -45,6 +45,7 @@ impl Service {
             let session = BrokerSession { broker_id, epoch };
             self.kafka.detector().locate(session, client.address);
         }
+        // The response omits a quarantine, because a starting broker would not open its ports.
         Ok(BrokerHeartbeatResponse::default()
             .with_is_caught_up(outcome.caught_up)
             .with_is_fenced(outcome.fenced)

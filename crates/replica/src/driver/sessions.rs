@@ -282,10 +282,10 @@ fn is_needed(command: &Command, brokers: &Brokers) -> bool {
     match command {
         Command::FenceBroker(session) => registered(session).is_some_and(|broker| !broker.fenced),
         Command::UnfenceBroker(session) => {
-            registered(session).is_some_and(|broker| !broker.is_active())
+            registered(session).is_some_and(|broker| !broker.is_running())
         }
         Command::ShutDownBroker(session) => {
-            registered(session).is_some_and(|broker| broker.is_active())
+            registered(session).is_some_and(|broker| broker.is_running())
         }
         _ => false,
     }

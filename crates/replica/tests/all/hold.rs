@@ -3,8 +3,8 @@
 use dmq_metadata::kafka::{Hold, HoldCause, Voter};
 use dmq_metadata::{
     AllocateProducerIds, Batch, BrokerEpoch, BrokerId, Command, ConfirmKafkaRecovery, CreateTopic,
-    DirectoryId, Election, EnableKafka, Noop, Operation, PartitionId, TopicConfigs, TopicId,
-    TopicLayout, TopicRef, UpdateKafkaHolds, UpdateLeader,
+    DirectoryId, Election, EnableKafka, Noop, Operation, PartitionId, SetQuarantine, TopicConfigs,
+    TopicId, TopicLayout, TopicRef, UpdateKafkaHolds, UpdateLeader,
 };
 use dmq_replica::{Ack, DriverInput, Heartbeat, HeldBroker, RequestError};
 
@@ -203,4 +203,16 @@ fn new_controller_waits_for_brokers_with_lost_offsets_until_the_recovery_is_conf
         }
         assert!(is_admitted(&mut runtime, election().into()));
     }
+}
+
+#[test]
+fn hold_blocks_a_quarantine_but_not_a_release() {
+    let mut runtime = registered();
+    let id = BrokerId(2);
+    assert!(is_admitted(&mut runtime, SetQuarantine::manual(id, "")));
+    assert!(row(&runtime, 0, 2).is_quarantined());
+    report(&mut runtime, &[HELD]);
+    assert!(is_admitted(&mut runtime, SetQuarantine::release(id)));
+    assert!(!is_admitted(&mut runtime, SetQuarantine::manual(id, "")));
+    assert!(!row(&runtime, 0, 2).is_quarantined());
 }

@@ -3,11 +3,12 @@
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
 use dmq_metadata::{
     BrokerId, BrokerIncarnation, BrokerSession, Command, DirectoryId, EnableKafka, NodeId,
+    SetQuarantine,
 };
 use dmq_raft::LogIndex;
 use dmq_replica::{Ack, DriverInput, Heartbeat};
 
-use crate::heartbeats::{SESSION, elect_another, row, send};
+use crate::heartbeats::{SESSION, call, elect_another, row, send, want_shut_down};
 use crate::runtime::{Runtime, heartbeat, register};
 
 /// The default time for redialling, in ticks.
@@ -143,4 +144,43 @@ fn new_controller_waits_longer_only_for_kafka_brokers_that_may_be_redialling() {
             [redialling, arrived, restarted, native].map(|id| row(&runtime, node, id).fenced);
         assert_eq!(fenced, [is_over, true, true, true]);
     }
+}
+
+fn quarantine(runtime: &mut Runtime, broker: u32) {
+    let command = SetQuarantine::manual(BrokerId(broker), "");
+    let pending = runtime.propose(0, command, Ack::Applied);
+    runtime.wait_for_response(&pending);
+    assert!(pending.done().outcome.is_ok());
+}
+
+#[test]
+fn heartbeats_neither_lift_a_quarantine_nor_write_to_the_log() {
+    let check = |runtime: &mut Runtime, node: usize| {
+        assert!(serves(runtime, node, 1, None));
+        let last = runtime.status(node).last.index;
+        assert!(serves(runtime, node, 1, Some(last)));
+        assert_eq!(runtime.status(node).last.index, last);
+        assert!(row(runtime, node, 1).appears_fenced());
+    };
+    let mut runtime = serving();
+    quarantine(&mut runtime, 1);
+    check(&mut runtime, 0);
+    assert!(!registers(&mut runtime, 0, 1, 2));
+    crash(&mut runtime, 0, 1);
+    assert!(registers(&mut runtime, 0, 1, 2));
+    check(&mut runtime, 0);
+    let node = fail_over(&mut runtime);
+    check(&mut runtime, node);
+}
+
+#[test]
+fn quarantined_broker_delays_no_shutdown_and_can_shut_down() {
+    let mut runtime = serving();
+    let stuck_at = runtime.status(0).last.index;
+    assert!(serves(&mut runtime, 0, 1, Some(stuck_at)));
+    assert_eq!(call(&mut runtime, want_shut_down(2)), (false, false));
+    quarantine(&mut runtime, 1);
+    assert_eq!(call(&mut runtime, want_shut_down(2)), (true, true));
+    assert_eq!(call(&mut runtime, want_shut_down(1)), (true, true));
+    assert!(row(&runtime, 0, 1).is_quarantined());
 }
