@@ -160,11 +160,15 @@ pub(super) fn unsent(image: &Image, backup: Option<&Image>, past: &PastCopies) -
         ),
         format!(
             "node N will have the Kafka ID {} + N, and the feature level will be {}. Idempotency \
-             records are dropped, and producer IDs continue above all earlier ones",
+             records and quarantines are dropped, and producer IDs continue above all earlier ones",
             image.kafka_id_base(),
             image.feature_level()
         ),
     ];
+    let quarantines = backup.into_iter().flat_map(Image::quarantines);
+    lines.extend(quarantines.map(|(id, _)| {
+        format!("warning: broker {id} is released; quarantine it again if it is still sick")
+    }));
     lines.extend(moves(image, backup, past));
     lines
 }

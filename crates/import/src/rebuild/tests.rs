@@ -10,9 +10,11 @@ use dmq_metadata::kafka::{
     Acl, AclOperation, PatternType, Permission, ResourceType, ScramCredential, ScramMechanism,
     ScramUser,
 };
+use dmq_metadata::min_isr::PastCopies;
 use dmq_metadata::{
     AlterAcls, AlterReassignment, AlterScramCredentials, BrokerId, Command, ConfigAction,
-    DeleteTopic, Image, Noop, PARTITION_EPOCH_GAP, PartitionId, Scope, SetCordon, TopicRef,
+    DeleteTopic, Image, Noop, PARTITION_EPOCH_GAP, PartitionId, Scope, SetCordon, SetQuarantine,
+    TopicRef,
 };
 
 use self::fixture::{Copies, Quorum};
@@ -503,5 +505,27 @@ fn losses_list_what_an_old_backup_would_undo() {
         "password of eve works again",
     ] {
         assert!(losses.contains(part), "no `{part}` in: {losses}");
+    }
+}
+
+#[test]
+fn quarantine_survives_a_restore_but_not_a_rebuild() {
+    // With a minimum of 3, the broker keeps its partitions, so Kafka does not see it as fenced.
+    for (minimum, is_fenced) in [("2", true), ("3", false)] {
+        let (mut quorum, mut copies, id) = (Quorum::new(9_000), Copies::new(), BrokerId(3));
+        quorum.set("orders", "min.insync.replicas", minimum);
+        quorum.run(SetQuarantine::manual(id, "bad disk"));
+        let restored = Quorum::restored(quorum.image.clone()).image;
+        assert_eq!(restored.quarantine(id).unwrap().reason, "bad disk");
+
+        copies.add(1, &quorum);
+        let image = copies.rebuild().cluster.image;
+        let broker = image.broker(id).unwrap();
+        assert_eq!((broker.fenced, broker.is_active()), (is_fenced, !is_fenced));
+        let lines = super::report::unsent(&image, Some(&quorum.image), &PastCopies::default());
+        assert!(lines.concat().contains("broker 3 is released"), "{lines:?}");
+        let mut rebuilt = Quorum::restored(image);
+        rebuilt.run(Command::UnfenceBroker(rebuilt.session(3)));
+        assert!(rebuilt.image.is_active(id));
     }
 }

@@ -312,8 +312,10 @@ fn put_broker(out: &mut Vec<u8>, broker: &Broker) {
         put_tags(out, &[]);
     }
     put_nullable_string(out, broker.rack.as_ref().map(dmq_metadata::Rack::as_str));
-    out.put_u8(broker.fenced.into());
-    out.put_u8(broker.shutdown_index.is_some().into());
+    // Leaders keep a broker out of their ISRs for either flag, but only the first hides it from
+    // clients. This record replaces the registration, so it also clears them.
+    out.put_u8(broker.appears_fenced().into());
+    out.put_u8(broker.appears_shutting_down().into());
 
     let tagged = |directories: &[DirectoryId]| {
         let mut field = Vec::new();

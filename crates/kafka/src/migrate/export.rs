@@ -13,7 +13,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use dmq_ids::{DirectoryId, NodeId, Term};
 use dmq_metadata::kafka::Voter;
-use dmq_metadata::{BrokerId, ClusterId, Host, Image, ListenerName, PRODUCER_ID_BLOCK};
+use dmq_metadata::{Broker, BrokerId, ClusterId, Host, Image, ListenerName, PRODUCER_ID_BLOCK};
 
 pub use self::report::left_behind;
 use crate::epoch;
@@ -123,6 +123,11 @@ impl Export {
         let mut writer = Writer::new(0, epoch, 0);
         records::of_image(image, |record| match record {
             Record::Voters(_) => writer.push(&Record::Voters(voters.clone())),
+            // KRaft would clear the shutdown flag of a quarantined broker only at its next restart.
+            Record::RegisterBroker(broker) => writer.push(&Record::RegisterBroker(&Broker {
+                quarantine: None,
+                ..Broker::clone(broker)
+            })),
             Record::SnapshotFooter => {
                 writer.push(&Record::ProducerIds(next_producer_id));
                 writer.push(record);

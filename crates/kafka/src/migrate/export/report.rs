@@ -29,6 +29,9 @@ pub fn left_behind(image: &Image) -> Vec<String> {
     lines.extend(image.demoted_brokers().iter().map(|id| {
         format!("the demotion of broker {id} is dropped, so it will lead new partitions")
     }));
+    lines.extend(image.quarantines().map(|(id, _)| {
+        format!("the quarantine of broker {id} is dropped, so stop that broker if it is still sick")
+    }));
     let groups = image.groups().count();
     if groups > 0 {
         lines.push(format!(

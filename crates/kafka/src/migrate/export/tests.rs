@@ -3,7 +3,8 @@
 use dmq_ids::{LogIndex, Rng};
 use dmq_metadata::{
     AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, CreateTopic, EnableKafka,
-    FeatureLevel, Scope, TopicConfigs, TopicId, TopicLayout, apply, start_new_history_at,
+    FeatureLevel, Scope, SetQuarantine, TopicConfigs, TopicId, TopicLayout, apply,
+    start_new_history_at,
 };
 use kafka_protocol::messages::VotersRecord;
 use kafka_protocol::protocol::Decodable as _;
@@ -190,4 +191,22 @@ fn report_names_what_is_left_behind_but_no_controller_config() {
     for (line, start) in lines.iter().zip(starts) {
         assert!(line.starts_with(start), "{line}");
     }
+}
+
+#[test]
+fn quarantine_leaves_no_trace_in_an_export_or_after_its_release() {
+    let mut image = with_kafka(without_kafka());
+    let exported = |image: &Image| values(export(image, 3, "1@a:1").unwrap().checkpoint);
+    let served = |image: &Image| values(Snapshot::encode(image, Term(3)).bytes);
+    let before = image.clone();
+    run(&mut image, SetQuarantine::manual(BrokerId(7), ""));
+    assert_ne!(served(&image), served(&before));
+    assert_eq!(exported(&image), exported(&before));
+    let report = left_behind(&image).concat();
+    assert!(
+        report.contains("quarantine of broker 7 is dropped"),
+        "{report}"
+    );
+    run(&mut image, SetQuarantine::release(BrokerId(7)));
+    assert_eq!(served(&image), served(&before));
 }

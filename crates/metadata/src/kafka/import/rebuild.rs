@@ -93,7 +93,27 @@ impl Builder {
                     .update(row.map(Arc::new).map(Change::PutProperty).as_slice())?;
             }
         }
+        self.clear_quarantine_flags()?;
         self.hold_missing(lineage)
+    }
+
+    /// A broker that is shutting down is in no ISR, so one that is has the flag from a quarantine.
+    /// The next election would otherwise take its partitions offline.
+    fn clear_quarantine_flags(&mut self) -> Result<(), Rejection> {
+        let image = &self.image;
+        let is_in_sync = |id: BrokerId| {
+            let mut rows = image.partitions_on_any(&[id]).into_iter();
+            rows.any(|row| row.leader.is_some() && row.is_in_sync(id))
+        };
+        let flagged = image
+            .brokers()
+            .filter(|it| it.shutdown_index.is_some() && is_in_sync(it.id));
+        let cleared = flagged.map(|old| Broker {
+            shutdown_index: None,
+            ..Broker::clone(old)
+        });
+        let changes: Vec<Change> = cleared.map(Arc::new).map(Change::PutBroker).collect();
+        Ok(self.image.update(&changes)?)
     }
 
     /// Takes the lowerings that are still in effect from the backup, and marks the other minimums

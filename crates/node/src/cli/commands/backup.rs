@@ -111,5 +111,11 @@ pub(super) fn print_summary(file: &Path, backup: &Backup) -> Result<(), Failure>
         count("partitions"),
         count("brokers"),
         info.file_bytes,
-    ))
+    ))?;
+    backup.image().quarantines().try_for_each(|(id, _)| {
+        print(format_args!(
+            "  broker {id} is quarantined or on probation; after a restore, `dmqctl brokers \
+             release {id}` ends that"
+        ))
+    })
 }
