@@ -11,7 +11,7 @@ use crate::kafka::tests::{kafka_broker, serving_at};
 use crate::longest_log::{Elector, LogEnd};
 use crate::{
     Batch, BrokerId, BrokerIncarnation, Command, Election, Envelope, FeatureLevel, LeaderEpoch,
-    LogTime, MIN_INSYNC_REPLICAS, RegisterBroker, SetLogComparison, audit, balance,
+    LogTime, MIN_INSYNC_REPLICAS, RegisterBroker, SetLogComparison, SetQuarantine, audit, balance,
 };
 
 const TIMEOUT: u64 = 300;
@@ -319,4 +319,28 @@ fn longest_log_wins_despite_further_crashes_and_failovers() {
         let elected = scene.logs[leader.unwrap() as usize - 1];
         assert!(scene.logs.iter().all(|log| *log <= elected), "seed {seed}");
     }
+}
+
+#[test]
+fn quarantined_broker_wins_only_with_a_longer_log() {
+    for (offset, winner) in [(9, 3), (10, 1)] {
+        let mut scene = Scene::new();
+        scene.logs[0] = Some(end(0, offset));
+        scene.crash(&[1, 2, 3]);
+        scene.run(SetQuarantine::manual(BrokerId(1), ""));
+        assert_eq!((scene.leader(), scene.tick(0)), (None, Some(winner)));
+        scene.expect_event("; 1 chose the longest log of all replicas");
+        assert_eq!(scene.cluster.broker(1).appears_fenced(), winner != 1);
+    }
+}
+
+#[test]
+fn quarantined_broker_is_not_elected_while_an_eligible_replica_is_down() {
+    let mut scene = Scene::new();
+    scene.run(set("t", UNCLEAN, "true"));
+    scene.run(SetQuarantine::manual(BrokerId(1), ""));
+    scene.run(Command::FenceBrokers(scene.cluster.sessions(&[2, 3])));
+    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
+    scene.cluster.unfence(3);
+    assert_eq!(scene.leader(), Some(3));
 }

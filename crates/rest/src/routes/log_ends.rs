@@ -119,9 +119,12 @@ fn replicas(
 }
 
 fn why_unknown(image: &Image, sizes: &Sizes, partition: &Partition, id: BrokerId) -> String {
-    let Some(broker) = image.broker(id).filter(|it| it.is_active()) else {
+    let Some(broker) = image.broker(id).filter(|it| it.is_running()) else {
         return "the broker is not online".to_owned();
     };
+    if broker.is_quarantined() {
+        return "the broker is quarantined".to_owned();
+    }
     if !candidates(image, partition).any(|it| it == id) {
         return "the log directory is offline".to_owned();
     }
