@@ -118,6 +118,12 @@ impl BrokerPod {
             Some(probe) if self.has_caught_up(probe, waiting, now) => {
                 ("True", "CaughtUp", format!("Broker {id} has caught up."))
             }
+            Some(probe) if probe.is_quarantined => {
+                let command = format!("kubectl dmq brokers release {id} -q {quorum}");
+                let message =
+                    format!("Broker {id} is quarantined. Once it is repaired, run `{command}`.");
+                ("False", "Quarantined", message)
+            }
             Some(_) => {
                 let command = format!("kubectl dmq brokers wait --caught-up {id} -q {quorum}");
                 let message = format!("Broker {id} is not in all its ISRs yet. See `{command}`.");
@@ -219,6 +225,15 @@ mod tests {
                 None,
                 "{expected} is written once"
             );
+        }
+    }
+
+    #[test]
+    fn quarantine_keeps_the_gate_closed_except_in_a_cold_start() {
+        let pod = pod(manifest(&["ContainersReady"], None)).unwrap();
+        for (mut probe, expected) in [(online(&[0]), "Quarantined"), (online(&[]), "CaughtUp")] {
+            probe.is_quarantined = true;
+            assert_eq!(reason(&pod, Some(&probe), &[]).unwrap(), expected);
         }
     }
 

@@ -262,6 +262,9 @@ pub struct BrokerPostRestart {
     pub reason: Option<String>,
     /// Whether the broker is registered, and neither fenced nor shutting down.
     pub is_online: bool,
+    /// Whether a quarantine keeps the broker from joining ISRs. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_quarantined: bool,
     /// When its current instance registered, in Unix milliseconds.
     pub registered_at: Option<i64>,
     /// Number of its partitions that are offline or whose ISR lacks it.

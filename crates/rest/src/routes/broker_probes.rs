@@ -139,12 +139,18 @@ fn pre_restart(
     };
     (probe.broker_id, probe.blocking_partitions) = (id.0, blocking.len() as u64);
     probe.partitions = names(image, &blocking);
+    let mut quarantined = image.brokers().filter(|it| it.is_quarantined());
+    let missing = quarantined.find(|it| blocking.iter().any(|row| row.is_missing_from_isr(it.id)));
+    let problem = match missing {
+        Some(broker) => format!("{problem} while broker {} is quarantined", broker.id),
+        None => problem.to_owned(),
+    };
     let mut holds = image.holds().iter();
     probe.reason =
         if holds.any(|it| it.cause != HoldCause::Dormant && image.has_replicas_on(it.broker)) {
             Some("no leadership can move while Kafka brokers are held".to_owned())
         } else {
-            describe(blocking.len(), &probe.partitions, problem)
+            describe(blocking.len(), &probe.partitions, &problem)
         };
     probe.warnings = lowerings::warnings(image);
     probe.safe = probe.reason.is_none();
@@ -161,13 +167,15 @@ fn post_restart(image: &Image, id: BrokerId) -> BrokerPostRestart {
     let (mut probe, broker) = (BrokerPostRestart::default(), image.broker(id));
     (probe.broker_id, probe.blocking_partitions) = (id.0, blocking.len() as u64);
     probe.partitions = names(image, &blocking);
-    probe.is_online = image.is_active(id);
+    probe.is_online = image.is_running(id);
+    probe.is_quarantined = broker.is_some_and(|broker| broker.is_quarantined());
     probe.registered_at = broker.map(|broker| broker.registered_at.0);
     probe.reason = match broker {
         None => Some("it is not registered".to_owned()),
         Some(broker) if broker.fenced => Some("it is fenced".to_owned()),
         Some(_) if !probe.is_online => Some("it is shutting down".to_owned()),
         Some(_) if leaders.is_empty() => describe(blocking.len(), &probe.partitions, "no leader"),
+        Some(_) if probe.is_quarantined => Some("it is quarantined".to_owned()),
         Some(_) => describe(blocking.len(), &probe.partitions, "an ISR that lacks it"),
     };
     probe.warnings = lowerings::warnings(image);

@@ -147,6 +147,22 @@ async fn second_broker_may_not_stop_until_the_first_is_back() {
 }
 
 #[tokio::test]
+async fn only_the_quarantined_broker_may_stop() {
+    let server = cluster().await;
+    let probe = async |path: &str| server.get(&format!("/brokers/{path}")).await.json();
+    send(&server, "PUT", "/brokers/3/quarantine", json!({})).await;
+    assert_eq!(
+        probe("1/probe/pre-restart").await["reason"],
+        "partitions orders-0, orders-1 have no other in-sync replica to spare while broker 3 is \
+         quarantined"
+    );
+    assert_eq!(probe("3/probe/pre-restart").await["safe"], true);
+    let after = probe("3/probe/post-restart").await;
+    assert_eq!(after["reason"], "it is quarantined");
+    assert!(after["isOnline"] == true && after["isQuarantined"] == true);
+}
+
+#[tokio::test]
 async fn probe_waits_until_it_passes() {
     let server = cluster().await;
     let waiting = server.get("/brokers/5/probe/post-restart?waitMs=60000");
