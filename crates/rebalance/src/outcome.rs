@@ -102,7 +102,8 @@ impl fmt::Display for SkipReason {
             ),
             Self::OfflineBroker(id) => write!(
                 f,
-                "a replica is on broker {id}, which is offline; start that broker, or drain it"
+                "a replica is on broker {id}, which is offline or quarantined; start, release or \
+                 drain that broker"
             ),
             Self::OfflineDirectory(id) => write!(
                 f,

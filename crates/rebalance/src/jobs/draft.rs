@@ -129,8 +129,10 @@ impl<'a> Draft<'a> {
         }
         let state = if self.image.is_cordoned(id) {
             "cordoned"
-        } else {
+        } else if self.image.is_demoted(id) {
             "demoted"
+        } else {
+            "on probation"
         };
         self.note(format!(
             "Broker {id} is {state}, so it is not elected as a leader."

@@ -51,7 +51,7 @@ impl Draft<'_> {
         } else if count > 0 {
             self.fail(format!(
                 "failed to move the leadership of {}, which needs another replica that is in sync \
-                 and not cordoned or demoted:{}",
+                 and not cordoned, demoted or on probation:{}",
                 counted(count, "partition"),
                 listed(&led, count)
             ))

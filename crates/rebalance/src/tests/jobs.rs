@@ -196,7 +196,7 @@ impl Controller {
             return;
         };
         let is_up = |id: &&BrokerId| match row.recovery {
-            LeaderRecovery::Recovered => self.image.is_active(**id),
+            LeaderRecovery::Recovered => row.is_in_sync(**id) || self.image.is_active(**id),
             LeaderRecovery::Recovering => **id == leader,
         };
         let isr = row.replicas.iter().filter(is_up);

@@ -149,6 +149,10 @@ pub(super) fn group_waits(image: &Image, moving: &[&Partition]) -> Vec<JobWait> 
                     "Start broker {id}, or revert the moves that wait for it with `reassignments \
                  cancel --broker {id}`."
                 )),
+                WaitReason::Quarantined => Some(format!(
+                    "Repair and release broker {id}, or revert the moves that wait for it with \
+                     `reassignments cancel --broker {id}`."
+                )),
                 WaitReason::CatchingUp | WaitReason::OutOfSync if is_java => {
                     Some(JAVA_REMEDY.to_owned())
                 }

@@ -1,6 +1,7 @@
 //! One example for each rule of a job.
 
-use dmq_metadata::{LogIndex, SetCordon, start_new_history_at, throttle};
+use dmq_metadata::quarantine::Stage;
+use dmq_metadata::{LogIndex, SetCordon, SetQuarantine, start_new_history_at, throttle};
 
 use super::*;
 
@@ -333,4 +334,37 @@ fn restored_job_resumes_although_its_move_was_abandoned() {
         assert_eq!(it.finish(id), None);
         assert_eq!(it.job(id).progress.completed, 2);
     }
+}
+
+#[test]
+fn quarantined_broker_can_be_drained_and_is_no_target() {
+    let mut it = Controller::new(8, &[&[&[1, 2, 3], &[2, 1, 3]], &[&[1]]]);
+    let sick = [BrokerId(1), BrokerId(4)];
+    for id in sick {
+        assert!(it.apply(SetQuarantine::manual(id, "")));
+    }
+    let id = it.submit(&request(GoalKind::Drain, &[1]), 2);
+    assert_eq!(it.finish(id), None);
+    assert!(it.image.partitions_on_any(&sick).is_empty());
+}
+
+#[test]
+fn move_to_a_quarantined_broker_holds_up_no_other_and_completes_on_probation() {
+    let mut it = cluster(2);
+    let enter = |it: &mut Controller, stage: Stage| {
+        let broker = it.image.broker(BrokerId(3)).unwrap();
+        let command = SetQuarantine::automatic(broker, Some(stage), "stuck", 0);
+        assert!(it.apply(command));
+    };
+    let id = it.submit(&targets(&[&[3, 1], &[1, 4]]), 1);
+    it.run(id);
+    assert_eq!(it.moving(), [key(0, 0)]);
+    enter(&mut it, Stage::Quarantined);
+    it.run(id);
+    assert_eq!(it.moving(), [key(0, 0), key(0, 1)]);
+    enter(&mut it, Stage::Probation);
+    assert_eq!(it.finish(id), None);
+    assert_eq!(it.row(key(0, 0)).leader, Some(BrokerId(1)));
+    let warnings = it.job(id).progress.warnings.concat();
+    assert!(warnings.contains("Broker 3 is on probation"), "{warnings}");
 }
