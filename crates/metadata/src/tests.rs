@@ -23,6 +23,7 @@ pub(crate) mod moves;
 mod names;
 mod partitions;
 mod properties;
+mod quarantine;
 mod released;
 pub(crate) mod security;
 mod throttles;

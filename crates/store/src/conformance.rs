@@ -111,6 +111,7 @@ macro_rules! conformance_tests {
             controller_rows_round_trip
             offline_and_recovering_partitions_round_trip
             kafka_rows_round_trip
+            quarantines_round_trip
             empty_batch_advances_the_position
             rebuild_replaces_every_row
             non_contiguous_batch_is_rejected

@@ -6,11 +6,13 @@ use dmq_metadata::kafka::{
     NAME_LENGTH_MAX, PatternType, Permission, QuotaEntity, Registration, ResourceType,
     ScramCredential, ScramMechanism, ScramUser, Voter,
 };
+use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{
     AlterAcls, AlterScramCredentials, AssignDirectories, BrokerEpoch, BrokerId, BrokerSession,
     Command, ConfigAction, CordonDirectories, CreateTopic, DirectoryAssignment, DirectoryId,
     EnableKafka, FailDirectories, FeatureLevel, NodeId, PartitionId, QuotaEdit, QuotaUpdate,
-    RegisterBroker, Rejection, TopicConfigs, TopicId, TopicLayout, UpdateKafkaFeatures,
+    RegisterBroker, Rejection, SetQuarantine, TopicConfigs, TopicId, TopicLayout,
+    UpdateKafkaFeatures,
 };
 use uuid::Uuid;
 
@@ -61,6 +63,26 @@ pub(super) const KAFKA_VIEW_EXPECTATIONS: [(&str, i64); 8] = [
 /// properties in each of Kafka's scopes.
 pub async fn kafka_rows_round_trip(backend: &dyn Backend) -> Result<(), StoreError> {
     round_trip(backend, &kafka_history()).await
+}
+
+/// Writes the quarantines of a Kafka broker and of another one.
+pub async fn quarantines_round_trip(backend: &dyn Backend) -> Result<(), StoreError> {
+    let mut history = history_of(commands().expect("valid names"));
+    let second = history.image().broker(BrokerId(2)).expect("registered");
+    let probation = SetQuarantine::automatic(second, Some(Stage::Probation), "stalled", 3);
+    for command in [
+        Command::RegisterBroker(registration(3).expect("valid names")),
+        SetQuarantine::manual(BrokerId(3), "o'b \"\\ ü"),
+        SetQuarantine::manual(BrokerId(1), ""),
+        probation,
+        SetQuarantine::release(BrokerId(1)),
+    ] {
+        let mut envelope = history.wrap(command);
+        envelope.idempotency = None;
+        history.append(Some(&envelope));
+    }
+    assert_eq!(history.image().quarantines().count(), 2);
+    round_trip(backend, &history).await
 }
 
 /// Builds the history of a cluster that serves Kafka.
