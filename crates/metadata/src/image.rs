@@ -236,6 +236,19 @@ impl Image {
             .collect()
     }
 
+    /// Iterates over the partitions that have a replica on `broker`, starting after `after`.
+    pub fn partitions_on(
+        &self,
+        broker: BrokerId,
+        after: Option<PartitionKey>,
+    ) -> impl Iterator<Item = &Arc<Partition>> {
+        let index = &self.indexes.partitions_by_broker;
+        (index.range((broker, after.unwrap_or_default())..))
+            .take_while(move |(id, _)| *id == broker)
+            .filter(move |(_, key)| Some(*key) != after)
+            .filter_map(|(_, key)| self.partitions.get(key))
+    }
+
     pub fn replica_index(&self) -> ReplicaIndex {
         ReplicaIndex(self.indexes.partitions_by_broker.clone())
     }

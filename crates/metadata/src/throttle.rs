@@ -254,7 +254,8 @@ fn filtered(lists: &[Pairs; 2], keeps: impl Fn(u32) -> bool) -> [Pairs; 2] {
     (lists.each_ref()).map(|list| list.iter().copied().filter(|it| keeps(it.0)).collect())
 }
 
-pub(crate) fn has_lists(topic: &Topic) -> bool {
+/// Whether any replica of the topic is listed as throttled.
+pub fn has_lists(topic: &Topic) -> bool {
     let mut lists = LISTS.iter().filter_map(|name| topic.configs.own(name));
     lists.any(|list| !list.is_empty())
 }

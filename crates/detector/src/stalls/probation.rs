@@ -1,0 +1,168 @@
+//! Moves a broker from an automatic quarantine to probation, and from there back into service.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use dmq_metadata::quarantine::{self, Assessment, Origin, Quarantine, Stage};
+use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Brokers, Command, Image, SetQuarantine};
+
+use super::{Evidence, Mode, Observations};
+
+const BACKOFF_MAX: Duration = Duration::from_mins(16);
+/// How long after its release a broker's next failure still counts as a repeat.
+const REMEMBERED_FOR: Duration = Duration::from_hours(1);
+
+#[derive(Debug, Default)]
+pub(super) struct Probation {
+    cases: BTreeMap<BrokerId, Case>,
+    scans: BTreeMap<BrokerId, Scan>,
+    /// The broker rows for which `scans` is valid.
+    brokers: Brokers,
+}
+
+/// The current or last stage of a broker.
+#[derive(Debug)]
+struct Case {
+    epoch: BrokerEpoch,
+    stage: Stage,
+    strikes: u32,
+    seen_at: Duration,
+    well_since: Duration,
+    /// When every partition last had its minimum ISR without the broker.
+    spared_at: Duration,
+}
+
+/// A scan of one broker's partitions, which is too expensive for every step.
+#[derive(Debug)]
+struct Scan {
+    at: Duration,
+    assessment: Assessment,
+    /// The size of the smallest ISR that the broker has yet to rejoin.
+    smallest_isr: Option<usize>,
+}
+
+impl Scan {
+    fn new(seen: &Observations<'_>, broker: BrokerId) -> Self {
+        let image = seen.image;
+        // No amount of waiting brings back an offline replica, and a throttled move can take days.
+        let missed = image.partitions_on(broker, None).filter(|row| {
+            !row.is_in_sync(broker)
+                && row.leader.is_some()
+                && row.original().contains(&broker)
+                && image.offline_replicas(row).all(|(id, _)| id != broker)
+        });
+        Self {
+            at: seen.now,
+            assessment: quarantine::assess(image, broker),
+            smallest_isr: missed.map(|row| row.isr.len()).min(),
+        }
+    }
+}
+
+/// Returns the brokers that the controller has quarantined or put on probation.
+pub(super) fn automatic(image: &Image) -> impl Iterator<Item = (BrokerId, &Quarantine)> {
+    image
+        .quarantines()
+        .filter(|(_, it)| it.origin == Origin::Automatic)
+}
+
+/// Returns how long a quarantined broker must be well. Probation lasts twice as long.
+pub(super) fn backoff(timeout: Duration, strikes: u32) -> Duration {
+    let backoff = (timeout * 5).saturating_mul(2_u32.saturating_pow(strikes));
+    backoff.min(BACKOFF_MAX)
+}
+
+impl Probation {
+    /// Drops outdated scans and cases.
+    pub(super) fn observe(&mut self, seen: &Observations<'_>) {
+        // A fence, a shutdown and a failed directory all change a broker's row.
+        if !self.brokers.ptr_eq(seen.image.broker_rows()) {
+            self.brokers.clone_from(seen.image.broker_rows());
+            self.scans.clear();
+        }
+        self.scans.retain(|_, it| seen.age(it.at) < seen.timeout());
+        self.cases.retain(|id, case| {
+            let current = seen.image.quarantine(*id);
+            seen.image
+                .broker(*id)
+                .is_some_and(|it| it.epoch == case.epoch)
+                && current.is_none_or(|it| (it.stage, it.strikes) == (case.stage, case.strikes))
+                && seen.age(case.seen_at) < REMEMBERED_FOR
+        });
+    }
+
+    pub(super) fn can_spare(&mut self, seen: &Observations<'_>, broker: BrokerId) -> bool {
+        let scan = self
+            .scans
+            .entry(broker)
+            .or_insert_with(|| Scan::new(seen, broker));
+        let it = &scan.assessment;
+        // A quarantine that frees no partition could only keep the broker from those that need it.
+        let is_wanted = !(it.kept.is_empty() && it.lagging.is_empty() && it.blocked.is_empty());
+        it.can_be_spared() && (it.isrs_left > 0 || !is_wanted)
+    }
+
+    pub(super) fn quarantine(&self, broker: &Broker, evidence: &Evidence) -> Command {
+        let case = self.cases.get(&broker.id);
+        let strikes = case.map_or(0, |it| it.strikes.saturating_add(1));
+        SetQuarantine::automatic(
+            broker,
+            Some(Stage::Quarantined),
+            &evidence.to_string(),
+            strikes,
+        )
+    }
+
+    /// Returns the command that ends the broker's stage, if it is due. `has_rival` is whether
+    /// another broker would be quarantined if this one were not.
+    pub(super) fn review(
+        &mut self,
+        seen: &Observations<'_>,
+        broker: &Broker,
+        is_well: bool,
+        has_rival: bool,
+    ) -> Option<Command> {
+        let (now, timeout) = (seen.now, seen.timeout());
+        let &Quarantine { stage, strikes, .. } = broker.quarantine.as_deref()?;
+        let enter = |stage| SetQuarantine::automatic(broker, stage, "", strikes);
+        if seen.mode != Mode::Act {
+            return Some(enter(None));
+        }
+        let case = self.cases.entry(broker.id).or_insert(Case {
+            epoch: broker.epoch,
+            stage,
+            strikes,
+            seen_at: now,
+            well_since: now,
+            spared_at: now,
+        });
+        case.seen_at = now;
+        if !broker.is_running() {
+            // A host that never returns must not occupy the only quarantine. It is fenced anyway.
+            (case.well_since, case.spared_at) = (now, now);
+            return (has_rival && broker.is_quarantined()).then(|| enter(Some(Stage::Probation)));
+        }
+        let scan = self
+            .scans
+            .entry(broker.id)
+            .or_insert_with(|| Scan::new(seen, broker.id));
+        if !is_well || (stage == Stage::Probation && scan.smallest_isr.is_some()) {
+            case.well_since = now;
+        }
+        let (well_for, backoff) = (seen.age(case.well_since), backoff(timeout, strikes));
+        if stage == Stage::Probation {
+            return (well_for >= backoff * 2).then(|| enter(None));
+        }
+        let assessment = &scan.assessment;
+        if assessment.lagging.is_empty() {
+            case.spared_at = now;
+        }
+        // Followers need a moment to join a leader that was elected from the eligible replicas.
+        let is_needed = !assessment.needed.is_empty() || scan.at >= case.spared_at + timeout * 2;
+        // A backoff must not leave a partition one failure away from going offline.
+        let is_awaited =
+            has_rival || scan.smallest_isr == Some(1) || !assessment.blocked.is_empty();
+        let wait = if is_awaited { timeout } else { backoff };
+        (is_needed || well_for >= wait).then(|| enter(Some(Stage::Probation)))
+    }
+}
