@@ -253,7 +253,7 @@
 
 # --- config
 - at: spec.config
-  says: "config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off and kafka.sizes.*; the operator manages all other keys"
+  says: "config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off, kafka.quarantine and kafka.sizes.*; the operator manages all other keys"
   bad: [{config: {server.port: "80"}}, {config: {log-level: info}}]
   good: [{config: {log.level: info, log.format: json}}, {config: {}}, {kafka: {}, config: {kafka.sizes.listener: BROKER}}]
 - at: spec.config
@@ -292,6 +292,10 @@
   says: "kafka.acknowledge-authorizer-off must be true or false"
   bad: [{config: {kafka.acknowledge-authorizer-off: "yes"}}]
   good: [{config: {kafka.acknowledge-authorizer-off: "true"}}]
+- at: spec.config
+  says: "kafka.quarantine must be off or report or act"
+  bad: [{config: {kafka.quarantine: "true"}}]
+  good: [{config: {kafka.quarantine: "off"}}, {config: {kafka.quarantine: report}}]
 - at: spec.config
   says: "log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug"
   bad: [{config: {log.level: loud}}, {config: {log.level: "info,"}}, {config: {log.level: INFO}}]

@@ -22,6 +22,7 @@ use dmq_replica::{DriverInput, ExitReason};
 use dmq_rest::{Forwarding, Java, Rest};
 use dmq_runtime::accounts::{Accounts, PlainUsers};
 use dmq_runtime::config::{Config, Sources};
+use dmq_runtime::controller::quarantine::QuarantineRunner;
 use dmq_runtime::controller::{broker_configs, longest_log};
 use dmq_runtime::exit::{Exit, Failure};
 use dmq_runtime::queue::Sender;
@@ -113,6 +114,8 @@ pub async fn serve(
     let mut background = components.background(&config, sources, &options);
     // On the client runtime, so that large responses cannot delay peers or broker heartbeats.
     background.push(clients.spawn(longest_log::run(components.handle.clone(), sizes.clone())));
+    let quarantines = components.quarantine_runner(&config, &sizes);
+    background.extend(quarantines.map(|runner| clients.spawn(runner.run())));
     background.push(clients.spawn(sizes.run(components.handle.clone())));
     background.push(clients.spawn(servers.rest.job_runner().run()));
     background.push(components.watch_stalls(brokers, clients));
@@ -182,6 +185,17 @@ async fn notify_when_drained(
 }
 
 impl Components {
+    fn quarantine_runner(&self, config: &Config, sizes: &Sizes) -> Option<QuarantineRunner> {
+        Some(QuarantineRunner {
+            handle: self.handle.clone(),
+            health: Arc::clone(&self.health),
+            sizes: sizes.clone(),
+            mode: config.kafka.as_ref()?.quarantine,
+            session_timeout: config.broker_session_timeout,
+            fetched: self.kafka.clone()?.fetched_offsets(),
+        })
+    }
+
     fn watch_stalls(
         &self,
         kafka: Option<runtime::Handle>,

@@ -15,12 +15,14 @@ use std::time::{Duration, Instant};
 use dmq_api::peer::{HealthRequest, MemberDetails};
 use dmq_api::rest::health::{ExplainedEvents, QuorumHealth, QuorumStatus};
 use dmq_api::rest::quorum::DiskResponse;
+pub use dmq_detector::stalls::{Evidence, Finding, Obstacle};
 use dmq_metadata::{Brokers, LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
 use dmq_settings::quorum::{MemberState, disk_percent_used};
 use tokio::sync::watch;
 
 use self::events::Recorder;
+pub(crate) use self::events::stage_name;
 pub use self::report::{BrokerAddress, ControllerReport};
 use crate::handle::Handle;
 use crate::ids::now;
@@ -41,6 +43,10 @@ pub struct Health {
     /// Written by the controller's Kafka listener, and copied to the other members, so that the next
     /// controller can tell that a broker has crashed.
     pub broker_addresses: watch::Sender<Vec<BrokerAddress>>,
+    /// The brokers that look sick, but are not quarantined. Empty unless this node is the controller.
+    pub findings: watch::Sender<Vec<Finding>>,
+    /// A warning while brokers deny the controller the offsets that reveal a sick broker.
+    pub probe_denial: watch::Sender<Option<String>>,
     observations: Mutex<Observations>,
     /// The latest count of partition states. The lock allows one scan at a time.
     states: Arc<tokio::sync::Mutex<Option<(LogIndex, StateCounts)>>>,
@@ -281,6 +287,9 @@ pub async fn watch_brokers(health: Arc<Health>, handle: Handle) {
             observations
                 .events
                 .observe_directories(before, &brokers, now().0);
+            observations
+                .events
+                .observe_quarantines(before, &brokers, now().0);
         }
         seen = Some(brokers);
     }

@@ -8,6 +8,7 @@ mod collector;
 mod fixture;
 mod log_ends;
 mod moves;
+mod offsets;
 mod source;
 
 use std::sync::{Arc, LazyLock};
@@ -24,6 +25,7 @@ use self::collector::{Collector, Scope};
 pub(crate) use self::log_ends::LogEndClient;
 pub use self::moves::Copies;
 use self::moves::Moves;
+pub(crate) use self::offsets::OffsetProbes;
 pub(crate) use self::source::blocking;
 use crate::config::SizesConfig;
 use crate::handle::Handle;

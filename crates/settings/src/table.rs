@@ -23,6 +23,7 @@ pub const SPEC_CONFIG: &[Setting] = &[
     KAFKA_INITIAL_REPLICATION_FACTOR,
     KAFKA_BROKER_THREAD_POOLS,
     KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF,
+    KAFKA_QUARANTINE,
 ];
 
 /// Returns the prefixes of the settings' environment variables, such as `SERVER` for `server.port`.
@@ -191,7 +192,10 @@ settings! {
          controller.quota.window.num times controller.quota.window.size.seconds";
     KAFKA_FENCE_CRASHED_BROKERS = "kafka.fence-crashed-brokers", OneOf(&["true", "false"]), "true",
         "Fences a Kafka broker as soon as its connections have closed and its port refuses \
-         connections; if false, this node never probes a broker";
+         connections; if false, this node never probes a broker for a crash";
+    KAFKA_QUARANTINE = "kafka.quarantine", OneOf(&["off", "report", "act"]), "act",
+        "What the controller does about a Kafka broker that has a session but blocks replication: \
+         off, report, or act (quarantines it); off and report end an automatic quarantine";
     KAFKA_SUPER_USERS = "kafka.super-users", List(';'), "",
         "Principals that ACLs do not restrict, separated by semicolons, such as \
          User:CN=broker;User:alice; turns the authorizer on";

@@ -404,6 +404,9 @@ pub struct ExplainedEvents {
     /// Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub moves: Vec<super::jobs::MoveEvent>,
+    /// The latest changes to quarantines, oldest first. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub quarantines: Vec<QuarantineEvent>,
 }
 
 /// A Kafka broker reported a log directory as failed, or started without it.
@@ -417,4 +420,19 @@ pub struct DirectoryEvent {
     pub broker_id: u32,
     /// The `directory.id` in the directory's `meta.properties`.
     pub directory_id: String,
+}
+
+/// A broker was quarantined, put on probation or released.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct QuarantineEvent {
+    /// When the responding node noticed the change, in Unix milliseconds.
+    pub timestamp: i64,
+    /// Broker ID.
+    pub broker_id: u32,
+    /// `QUARANTINED`, `PROBATION` or `RELEASED`.
+    pub stage: String,
+    /// What happened and why, and the next step.
+    pub message: String,
 }

@@ -27,6 +27,7 @@ const LIST_OFFSETS_VERSION: i16 = 6;
 const FETCH_VERSION: i16 = 12;
 /// Makes a follower respond, and with its log end instead of the high watermark.
 const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
+const CONSUMER: BrokerId = BrokerId(-1);
 const LATEST: i64 = -1;
 const NO_SESSION: i32 = -1;
 const DIVERGING_EPOCH_TAG: usize = 0;
@@ -46,6 +47,7 @@ pub struct Inquiry {
     /// The topics for which the broker denied a request.
     pub denied: BTreeSet<TopicId>,
     open: BTreeMap<String, BTreeMap<i32, Search>>,
+    wants_high_watermarks: bool,
     has_offsets: bool,
 }
 
@@ -54,7 +56,7 @@ struct Search {
     key: PartitionKey,
     /// The broker must have this one, which proves that it has stopped appending and truncating.
     leader_epoch: i32,
-    has_leader: bool,
+    only_tests_rights: bool,
     offset: u64,
     /// The last record's epoch is at least `floor`, and below `ceiling`.
     floor: Option<u32>,
@@ -64,6 +66,31 @@ struct Search {
 }
 
 impl Inquiry {
+    /// Asks only for log end offsets, or for a leader's high watermarks. That takes one request,
+    /// which needs only the right to describe the topics. The results have no epoch.
+    pub fn of_offsets<'a>(
+        partitions: impl IntoIterator<Item = (&'a str, PartitionKey, LeaderEpoch)>,
+        wants_high_watermarks: bool,
+    ) -> Self {
+        let mut inquiry = Self {
+            wants_high_watermarks,
+            ..Self::default()
+        };
+        for (topic, key, leader_epoch) in partitions {
+            let search = Search {
+                key,
+                leader_epoch: leader_epoch.0.cast_signed(),
+                only_tests_rights: false,
+                offset: 0,
+                floor: None,
+                ceiling: 0,
+                step: 1,
+            };
+            inquiry.keep(topic, search);
+        }
+        inquiry
+    }
+
     /// Adds a partition before the first request. One that has a leader only tests the rights, and
     /// gets no result.
     pub fn add(&mut self, topic: &str, partition: &Partition) {
@@ -71,7 +98,7 @@ impl Inquiry {
         let search = Search {
             key: partition.key(),
             leader_epoch: partition.leader_epoch.0.cast_signed(),
-            has_leader,
+            only_tests_rights: has_leader,
             offset: 0,
             floor: None,
             ceiling: if has_leader {
@@ -126,7 +153,7 @@ impl Inquiry {
     fn continue_with(&mut self, topic: &str, search: Search) {
         if search.floor.map_or(0, |floor| floor + 1) < search.ceiling {
             self.keep(topic, search);
-        } else if !search.has_leader {
+        } else if !search.only_tests_rights {
             let (epoch, offset) = (search.floor.map(LeaderEpoch), search.offset);
             self.ends.push((search.key, LogEnd { epoch, offset }));
         }
@@ -150,8 +177,13 @@ impl Inquiry {
                 .with_name(TopicName(name.clone().into()))
                 .with_partitions(partitions.collect())
         });
+        let replica = if self.wants_high_watermarks {
+            CONSUMER
+        } else {
+            DEBUGGING_REPLICA
+        };
         ListOffsetsRequest::default()
-            .with_replica_id(DEBUGGING_REPLICA)
+            .with_replica_id(replica)
             .with_topics(topics.collect())
     }
 
@@ -215,7 +247,7 @@ impl Search {
             return Ok(false);
         };
         self.offset = offset;
-        if offset == 0 && !self.has_leader {
+        if offset == 0 && !self.only_tests_rights {
             self.ceiling = 0;
         }
         Ok(true)

@@ -190,6 +190,8 @@ impl Service {
             }
         } else if !plan.is_served() {
             return plan;
+        } else if plan.needs_snapshot() {
+            FetchState::Snapshot
         } else if plan.offset == applied.log.end_offset() {
             FetchState::CaughtUp
         } else {

@@ -22,6 +22,8 @@ const BROKERS_MAX: usize = 1_000;
 pub(super) enum FetchState {
     CaughtUp,
     Behind,
+    /// Sent to a snapshot. It does not fetch again until it has loaded that.
+    Snapshot,
     /// Held, because a recovery or restore has lost its offset.
     Lost,
     /// Held, because its log is from another history.
@@ -60,14 +62,14 @@ pub(super) struct Positions {
 
 impl LastFetch {
     pub(super) fn is_served(&self) -> bool {
-        matches!(self.state, FetchState::CaughtUp | FetchState::Behind)
+        !matches!(self.state, FetchState::Lost | FetchState::Foreign)
     }
 
     /// A broker with a lost offset stays held while it is stopped, because its data is still at
     /// risk.
     fn is_held(&self, is_lost: impl Fn(u64) -> bool, now: Instant) -> bool {
         match self.state {
-            FetchState::CaughtUp | FetchState::Behind => false,
+            FetchState::CaughtUp | FetchState::Behind | FetchState::Snapshot => false,
             FetchState::Lost => is_lost(self.offset),
             FetchState::Foreign => now.duration_since(self.at) < FOREIGN_HELD_FOR,
         }
@@ -140,6 +142,20 @@ impl Positions {
         last.is_served().then_some(last.offset)
     }
 
+    /// Returns the offsets of the brokers that were last sent records, and so should fetch again.
+    /// One that has found this leader, but sends it only heartbeats, is at 0.
+    pub(super) fn following(&self, term: Term) -> BTreeMap<BrokerId, u64> {
+        let offset = |id: &u32| match self.brokers.get(id).map(|it| it.last) {
+            Some(last) => matches!(last.state, FetchState::CaughtUp | FetchState::Behind)
+                .then_some(last.offset),
+            None => (!self.duplicates.contains_key(id)).then_some(0),
+        };
+        let ids = self.brokers.keys().chain(self.heartbeats.keys());
+        ids.filter(|_| term == self.term)
+            .filter_map(|id| Some((BrokerId(*id), offset(id)?)))
+            .collect()
+    }
+
     /// Returns the held processes in order of ID. A held broker hides its duplicate.
     pub(super) fn held(
         &self,
@@ -193,7 +209,10 @@ impl Positions {
                     FetchState::Lost if is_active => HoldCause::Lost,
                     FetchState::Foreign if is_active => HoldCause::Foreign,
                     FetchState::Foreign => HoldCause::Dormant,
-                    FetchState::Lost | FetchState::CaughtUp | FetchState::Behind => return None,
+                    FetchState::Lost
+                    | FetchState::CaughtUp
+                    | FetchState::Behind
+                    | FetchState::Snapshot => return None,
                 };
                 Some(Hold {
                     broker: BrokerId(id),
@@ -223,13 +242,14 @@ impl Positions {
         self.brokers.iter().map(|(id, position)| (*id, position))
     }
 
-    /// Forgets the brokers that stopped fetching long ago, unless they must not be served or must
-    /// be told from a duplicate.
+    /// Forgets the brokers that stopped fetching long ago, unless they still send heartbeats, must
+    /// not be served or must be told from a duplicate.
     pub(super) fn expire(&mut self, is_lost: impl Fn(u64) -> bool, now: Instant) {
-        let is_recent = |last: &LastFetch| now.duration_since(last.at) < LISTED_FOR;
-        self.duplicates.retain(|_, last| is_recent(last));
+        let is_recent = |at: &Instant| now.duration_since(*at) < LISTED_FOR;
+        self.duplicates.retain(|_, last| is_recent(&last.at));
         self.brokers.retain(|id, Position { last, .. }| {
-            is_recent(last)
+            is_recent(&last.at)
+                || self.heartbeats.get(id).is_some_and(is_recent)
                 || last.state == FetchState::Foreign
                 || last.is_held(&is_lost, now)
                 || self.duplicates.contains_key(id)
@@ -278,6 +298,24 @@ mod tests {
         assert_eq!(held(&positions, false, later), []);
         positions.expire(|_| false, later);
         assert_eq!(positions.iter().count(), 0);
+    }
+
+    #[test]
+    fn stuck_fetch_is_remembered_while_the_broker_sends_heartbeats() {
+        let (mut positions, start) = (Positions::default(), Instant::now());
+        positions.enter(Term(3), start);
+        let states = [FetchState::Behind, FetchState::Snapshot, FetchState::Lost];
+        for (id, state) in (1..).zip(states) {
+            positions.record(id, fetched(state, start), None);
+            positions.record_heartbeat(id, start + LISTED_FOR);
+        }
+        positions.record_heartbeat(4, start);
+        positions.expire(|_| true, start + LISTED_FOR);
+        assert_eq!(
+            positions.following(Term(3)),
+            BTreeMap::from([(BrokerId(1), 7), (BrokerId(4), 0)])
+        );
+        assert!(positions.following(Term(4)).is_empty());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::broker_health::BrokerHealth;
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_api::rest::query::ReadQuery;
 use dmq_metadata::reassignment::awaited_brokers;
 use dmq_metadata::{Image, StateCounts};
@@ -60,6 +60,10 @@ pub(super) fn assess(app: &App, image: &Image, counts: Option<StateCounts>) -> B
     let sizes = app.sizes.is_enabled().then(|| app.sizes.latest());
     log_directories::assess(&mut health, image, sizes.as_ref());
     log_ends::assess(&mut health, image, app);
+    let denial = app.health.probe_denial.borrow().clone();
+    health
+        .warnings
+        .extend(denial.map(|it| BrokerProblem::new(it, "")));
     let (jobs, now_ms) = (jobs::rows(app, image), now().0.unsigned_abs());
     health.warnings.extend(unfinished::warnings(&jobs, now_ms));
     health

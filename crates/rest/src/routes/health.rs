@@ -113,6 +113,11 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
     let kafka = app.kafka.as_ref().filter(|_| status.is_leader());
     let brokers = kafka.map(|it| (it.broker_progress)()).unwrap_or_default();
     app.metrics.kafka.observe(&view.image, held, &brokers);
+    let quarantines = view.image.quarantines().filter(|_| status.is_leader());
+    let findings = app.health.findings.borrow().clone();
+    app.metrics
+        .kafka
+        .observe_sick_brokers(quarantines, &findings);
     let failing = app.sizes.failing_brokers();
     app.metrics.kafka.size_errors.set(failing as u64);
     app.metrics.observe_disk(*app.disk.borrow());

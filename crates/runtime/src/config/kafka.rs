@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use dmq_detector::stalls::Mode;
 use dmq_kafka::auth::Policy;
 use dmq_kafka::principal_mapper::PrincipalMapper;
 use dmq_kafka::sasl::Mechanism;
@@ -10,7 +11,7 @@ use dmq_metadata::{Host, ListenerName};
 use dmq_settings::table::{
     AUTH_FILE, KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF, KAFKA_ADVERTISED_HOST, KAFKA_ALLOW_IF_NO_ACL,
     KAFKA_BROKER_THREAD_POOLS, KAFKA_FENCE_CRASHED_BROKERS, KAFKA_INITIAL_REPLICATION_FACTOR,
-    KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE, KAFKA_PORT,
+    KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE, KAFKA_PORT, KAFKA_QUARANTINE,
     KAFKA_QUOTA_BURST_SECONDS, KAFKA_SASL_MECHANISMS, KAFKA_SASL_PLAIN_USERS_FILE,
     KAFKA_SSL_PRINCIPAL_MAPPING_RULES, KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
 };
@@ -34,6 +35,7 @@ pub struct KafkaConfig {
     /// How much of its mutation quota a client may use at once.
     pub quota_burst: Duration,
     pub fences_crashed_brokers: bool,
+    pub quarantine: Mode,
     /// `None` for plaintext.
     pub tls: Option<TlsConfig>,
     /// The mechanisms that clients without a certificate must use. Empty if SASL is disabled.
@@ -103,6 +105,7 @@ pub(super) fn read(
         kept_records: memory.kept_rows(values, KAFKA_KEPT_RECORDS)?,
         quota_burst: Duration::from_secs(values.number(KAFKA_QUOTA_BURST_SECONDS)?),
         fences_crashed_brokers: values.flag(KAFKA_FENCE_CRASHED_BROKERS)?,
+        quarantine: quarantine(values)?,
         sizes: sizes::read(values, tls.as_ref())?,
         tls,
         sasl_mechanisms,
@@ -134,6 +137,18 @@ pub(super) fn read(
         });
     }
     Ok(Some(config))
+}
+
+fn quarantine(values: &Values<'_>) -> Result<Mode, ConfigError> {
+    let text = values.text(KAFKA_QUARANTINE)?;
+    let text = text.as_deref().unwrap_or(KAFKA_QUARANTINE.default);
+    match text.to_ascii_lowercase().as_str() {
+        // Tools that read YAML 1.1, such as Helm and Ansible, turn an unquoted `off` into `false`.
+        "off" | "false" => Ok(Mode::Off),
+        "report" => Ok(Mode::Report),
+        "act" => Ok(Mode::Act),
+        _ => Err(values.invalid(KAFKA_QUARANTINE, text, KAFKA_QUARANTINE.rule())),
+    }
 }
 
 fn sasl_mechanisms(values: &Values<'_>) -> Result<Vec<Mechanism>, ConfigError> {

@@ -111,7 +111,7 @@ async fn round(
     Ok(elector)
 }
 
-async fn commit(handle: &Handle, command: Command) -> Result<(), String> {
+pub(super) async fn commit(handle: &Handle, command: Command) -> Result<(), String> {
     let write = handle.propose(CommandRequest::own(command)).await;
     let outcome = write.map_err(|error| error.to_string())?.outcome;
     outcome.map(drop).map_err(|rejection| rejection.message)

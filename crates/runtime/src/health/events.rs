@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dmq_api::rest::health::{
     DirectoryEvent, ExplainedEvent, ExplainedEvents, HealthEvent, HealthEventKind as Kind,
-    QuorumHealth,
+    QuarantineEvent, QuorumHealth,
 };
 use dmq_kafka::client::log_dirs::format_directory_id;
 use dmq_metadata::Brokers;
+use dmq_metadata::quarantine::{Origin, Quarantine, Stage};
 use dmq_settings::quorum::MemberState;
 
 use super::report::Fencing;
@@ -24,6 +25,7 @@ pub(super) struct Recorder {
     events: VecDeque<ExplainedEvent>,
     /// Separate, because released clients reject an unknown kind of event.
     directories: VecDeque<DirectoryEvent>,
+    quarantines: VecDeque<QuarantineEvent>,
     /// The members that were down in the last verdict.
     down: BTreeSet<u32>,
     /// The members whose last event is `MemberLost`.
@@ -90,10 +92,25 @@ impl Recorder {
                 tracing::warn!(broker, directory, "a broker's log directory went offline");
                 let mut event = DirectoryEvent::default();
                 (event.timestamp, event.broker_id, event.directory_id) = (now, broker, directory);
-                if self.directories.len() == HISTORY_MAX {
-                    self.directories.pop_front();
-                }
-                self.directories.push_back(event);
+                push(&mut self.directories, event);
+            }
+        }
+    }
+
+    /// Records the brokers whose quarantine has changed its stage or origin.
+    pub(super) fn observe_quarantines(&mut self, before: &Brokers, after: &Brokers, now: i64) {
+        let state = |it: &Quarantine| (it.stage, it.origin);
+        for broker in after.values() {
+            let old = before
+                .get(&broker.id)
+                .and_then(|it| it.quarantine.as_deref());
+            let new = broker.quarantine.as_deref();
+            if old.map(state) != new.map(state) {
+                let mut event = QuarantineEvent::default();
+                (event.timestamp, event.broker_id) = (now, broker.id.0);
+                event.stage = stage_name(broker.stage()).into();
+                event.message = describe(broker.id.0, new);
+                push(&mut self.quarantines, event);
             }
         }
     }
@@ -119,21 +136,56 @@ impl Recorder {
         let mut history = ExplainedEvents::default();
         history.events = self.events.iter().cloned().collect();
         history.offline_directories = self.directories.iter().cloned().collect();
+        history.quarantines = self.quarantines.iter().cloned().collect();
         history
     }
 
     fn record(&mut self, kind: Kind, id: u32, timestamp: i64) {
         let sequence = self.events.back().map_or(0, |last| last.event.sequence) + 1;
-        if self.events.len() == HISTORY_MAX {
-            self.events.pop_front();
-        }
         let event = HealthEvent {
             sequence,
             timestamp,
             kind,
             id,
         };
-        self.events.push_back(event.into());
+        push(&mut self.events, event.into());
+    }
+}
+
+fn push<T>(history: &mut VecDeque<T>, event: T) {
+    if history.len() == HISTORY_MAX {
+        history.pop_front();
+    }
+    history.push_back(event);
+}
+
+pub(crate) fn stage_name(stage: Option<Stage>) -> &'static str {
+    match stage {
+        Some(Stage::Quarantined) => "QUARANTINED",
+        Some(Stage::Probation) => "PROBATION",
+        None => "RELEASED",
+    }
+}
+
+fn describe(broker: u32, quarantine: Option<&Quarantine>) -> String {
+    let Some(quarantine) = quarantine else {
+        return format!("Broker {broker} was released from quarantine");
+    };
+    let reason = match quarantine.reason.as_str() {
+        "" => "no reason given",
+        reason => reason,
+    };
+    match (quarantine.stage, quarantine.origin) {
+        (Stage::Probation, _) => {
+            format!("Broker {broker} is on probation, and is released once it has kept up")
+        }
+        (Stage::Quarantined, Origin::Automatic) => {
+            format!("Broker {broker} was quarantined ({reason}); check its disks and network")
+        }
+        (Stage::Quarantined, Origin::Manual) => format!(
+            "Broker {broker} was quarantined by an administrator ({reason}); release it when it is \
+             repaired"
+        ),
     }
 }
 

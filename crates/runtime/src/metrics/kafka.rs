@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use dmq_api::rest::broker_health::LogDirectory;
 use dmq_kafka::ResponseError;
-use dmq_metadata::Image;
+use dmq_metadata::quarantine::{Origin, Quarantine};
+use dmq_metadata::{BrokerId, Image};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -15,8 +16,10 @@ use prometheus_client::registry::{Metric, Registry};
 
 use super::controller::gauge;
 use super::counter;
+use crate::health::{Finding, stage_name};
 
 type Number = Gauge<u64, AtomicU64>;
+type Labels = Vec<(&'static str, String)>;
 
 const SIZE_ERRORS: &str =
     "Number of online Kafka brokers for which the controller's latest request for sizes failed";
@@ -24,6 +27,10 @@ const DIRECTORY_OFFLINE: &str = "1 for each log directory of a Kafka broker that
     offline. Only the controller reports it";
 const DIRECTORY_USED: &str = "Used share of the volume that holds a Kafka broker's log directory. \
     Only the controller reports it, and only with sizes";
+const QUARANTINE: &str = "1 for each broker that is quarantined or on probation. The reason is \
+    the evidence, or MANUAL. Only the controller reports it";
+const SICK: &str = "1 for each Kafka broker that looks sick or slow, with the obstacle to its \
+    quarantine. Only the controller reports it";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ApiLabel {
@@ -64,6 +71,8 @@ pub struct KafkaMetrics {
     metadata_lag: Family<BrokerLabel, Number>,
     directory_offline: Family<DirectoryLabels, Number>,
     directory_used: Family<DirectoryLabels, Gauge<f64, AtomicU64>>,
+    quarantine: Family<Labels, Number>,
+    sick: Family<Labels, Number>,
 }
 
 /// What the controller knows about a registered broker.
@@ -149,6 +158,8 @@ impl KafkaMetrics {
             ),
             directory_offline: family(registry, "log_directory_offline", DIRECTORY_OFFLINE),
             directory_used: family(registry, "log_directory_used_ratio", DIRECTORY_USED),
+            quarantine: family(registry, "broker_quarantine", QUARANTINE),
+            sick: family(registry, "broker_sick", SICK),
         }
     }
 
@@ -167,6 +178,39 @@ impl KafkaMetrics {
                 let ratio = f64::from(percent) / 100.0;
                 self.directory_used.get_or_create(&labels).set(ratio);
             }
+        }
+    }
+
+    pub fn observe_sick_brokers<'a>(
+        &self,
+        quarantines: impl IntoIterator<Item = (BrokerId, &'a Quarantine)>,
+        findings: &[Finding],
+    ) {
+        self.quarantine.clear();
+        self.sick.clear();
+        for (broker, quarantine) in quarantines {
+            // An administrator's free text does not belong in a label.
+            let reason = match quarantine.origin {
+                Origin::Automatic => quarantine.reason.as_str(),
+                Origin::Manual => "MANUAL",
+            };
+            let labels = vec![
+                ("broker", broker.to_string()),
+                ("stage", stage_name(Some(quarantine.stage)).to_owned()),
+                ("reason", reason.to_owned()),
+            ];
+            self.quarantine.get_or_create(&labels).set(1);
+        }
+        for finding in findings {
+            let Some(obstacle) = finding.obstacle else {
+                continue;
+            };
+            let labels = vec![
+                ("broker", finding.broker.to_string()),
+                ("evidence", finding.evidence.name().to_owned()),
+                ("obstacle", obstacle.name().to_owned()),
+            ];
+            self.sick.get_or_create(&labels).set(1);
         }
     }
 

@@ -8,12 +8,14 @@ use std::time::Duration;
 
 use dmq_api::rest::broker_health::LogDirectory;
 use dmq_api::rest::quorum::DiskResponse;
-use dmq_metadata::{ClusterId, Counts, Image, Incarnation, StateCounts};
+use dmq_metadata::quarantine::{Origin, Quarantine, Stage};
+use dmq_metadata::{BrokerId, ClusterId, Counts, Image, Incarnation, StateCounts};
 use dmq_raft::{Configuration, DirectoryId, LogIndex, MemberId, NodeId, Role};
 use dmq_replica::{AlarmKind, MemberIdentity, Status};
 use http::{Method, StatusCode};
 
 use super::{BrokerProgress, Metrics};
+use crate::health::{Evidence, Finding, Obstacle};
 
 /// Set `DMQ_WRITE=1` to regenerate the table instead of checking it.
 #[test]
@@ -47,6 +49,23 @@ fn manual_lists_every_metric() {
     let mut directory = LogDirectory::default();
     (directory.is_offline, directory.percent_used) = (true, Some(1));
     metrics.kafka.observe_directories(&[directory]);
+    let quarantine = Quarantine {
+        stage: Stage::Quarantined,
+        origin: Origin::Manual,
+        reason: String::new(),
+        since: crate::ids::now(),
+        strikes: 0,
+        keeps_partitions: false,
+    };
+    let finding = Finding {
+        broker: BrokerId(1),
+        evidence: Evidence::StuckFetch,
+        since: Duration::ZERO,
+        obstacle: Some(Obstacle::ReportOnly),
+    };
+    metrics
+        .kafka
+        .observe_sick_brokers([(BrokerId(0), &quarantine)], &[finding]);
     page::check("node", &metrics.registry);
 }
 

@@ -122,25 +122,28 @@ impl Client {
         }
     }
 
-    /// Runs the inquiries on a connection of their own, so that no request for sizes delays them.
-    /// After a failure, they keep what they have found. Only a responsive broker gets all of `wait`.
+    /// Runs the inquiries on `kept` or a new connection, which is kept only if they succeed. After a
+    /// failure, they keep what they have found. Only a responsive broker gets all of `wait`.
     pub(super) async fn inquire(
         &self,
         broker: &Broker,
+        kept: &mut Option<Connection>,
         inquiries: &mut [Inquiry],
         wait: Duration,
     ) -> Result<(), String> {
         let listener = listener(&self.config, broker)?;
         let exchanges = async {
-            let mut stream = within(SHORT_WAIT, Box::pin(self.connect(listener)))
-                .await?
-                .stream;
+            let mut connection = match kept.take() {
+                Some(connection) => connection,
+                None => within(SHORT_WAIT, Box::pin(self.connect(listener))).await?,
+            };
             for inquiry in inquiries {
                 while let Some(request) = inquiry.request()? {
-                    let response = exchange(&mut stream, &request, RESPONSE_BYTES_MAX);
+                    let response = exchange(&mut connection.stream, &request, RESPONSE_BYTES_MAX);
                     inquiry.receive(&within(SHORT_WAIT, response).await?)?;
                 }
             }
+            *kept = Some(connection);
             Ok::<(), Failure>(())
         };
         let done = within(wait, Box::pin(exchanges)).await;

@@ -46,10 +46,14 @@ impl Cluster {
     }
 
     pub(super) fn register(&mut self, id: u32) {
+        self.register_at(id, 9092);
+    }
+
+    pub(super) fn register_at(&mut self, id: u32, port: u16) {
         let listener = Listener {
             name: "BROKER".parse().unwrap(),
-            host: "localhost".parse().unwrap(),
-            port: 9092,
+            host: "127.0.0.1".parse().unwrap(),
+            port,
             security_protocol: "PLAINTEXT".parse().unwrap(),
         };
         let incarnation = Uuid::from_u128(self.image.index().0.into());

@@ -26,7 +26,7 @@ pub(crate) struct Found {
 pub(crate) struct LogEndClient {
     pub(crate) election_wait: Duration,
     pub(crate) interval: Duration,
-    client: Client,
+    pub(super) client: Client,
     errors: Mutex<Errors>,
 }
 
@@ -79,7 +79,11 @@ impl LogEndClient {
             inquiries.push(inquiry(image, batch));
             tokio::task::yield_now().await;
         }
-        let outcome = self.client.inquire(broker, &mut inquiries, wait).await;
+        // A connection of its own, so that no other request delays an election.
+        let outcome = self
+            .client
+            .inquire(broker, &mut None, &mut inquiries, wait)
+            .await;
         let denied: BTreeSet<TopicId> = inquiries
             .iter()
             .flat_map(|it| &it.denied)

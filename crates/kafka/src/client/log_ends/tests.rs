@@ -155,3 +155,20 @@ fn truncated_response_is_malformed() {
         );
     }
 }
+
+#[test]
+fn inquiry_of_offsets_never_fetches() {
+    let key = (TopicId::default(), PartitionId(0));
+    for (wants_high_watermarks, replica) in [(false, -2), (true, -1)] {
+        let mut inquiry = Inquiry::of_offsets([("t", key, LeaderEpoch(5))], wants_high_watermarks);
+        let request = inquiry.list_offsets();
+        // An open transaction would stall the last stable offset.
+        assert_eq!(
+            (request.replica_id.0, request.isolation_level),
+            (replica, 0)
+        );
+        assert_eq!(request.topics[0].partitions[0].current_leader_epoch, 5);
+        inquiry.receive(&listed(7, 0)).unwrap();
+        assert_eq!((inquiry.request(), inquiry.ends[0].1.offset), (Ok(None), 7));
+    }
+}

@@ -1,5 +1,6 @@
 //! Tests of the `kafka.*` keys.
 
+use dmq_detector::stalls::Mode;
 use dmq_metadata::{ClusterId, Image};
 
 use crate::config::{Config, Sources, ignored_variables, load};
@@ -207,4 +208,22 @@ fn node_with_accounts_requires_client_certificates_on_the_listener() {
     assert_rejected(&flags[1..], &["`kafka.port` is not set"]);
     flags.push(("tls.kafka.mode", "permissive"));
     assert_rejected(&flags, &["`tls.kafka.mode`", "`permissive`", reason]);
+}
+
+#[test]
+fn quarantine_acts_by_default_and_accepts_an_unquoted_off() {
+    assert_eq!(config(&[PORT]).kafka.unwrap().quarantine, Mode::Act);
+    for (text, mode) in [
+        ("off", Mode::Off),
+        ("false", Mode::Off),
+        ("Report", Mode::Report),
+    ] {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, format!("kafka:\n  quarantine: {text}\n")).unwrap();
+        let mut given = sources(&[], &[PORT]);
+        given.file = Some(file.path().to_owned());
+        assert_eq!(load(&given).unwrap().kafka.unwrap().quarantine, mode);
+    }
+    let flags = [PORT, ("kafka.quarantine", "on")];
+    assert_rejected(&flags, &["kafka.quarantine", "off or report or act"]);
 }
