@@ -43,7 +43,11 @@ pub(crate) fn rule(
     violation: Violation<'_>,
 ) {
     let (message, reason) = violation.parts(field);
-    let mut rule = Rule::new(expression).message(message).reason(reason);
+    let mut rule = Rule::new(expression).message(message);
+    // This is the API server's default, and repeating it would only enlarge the CRD.
+    if !matches!(reason, Reason::FieldValueInvalid) {
+        rule = rule.reason(reason);
+    }
     if !field.is_empty() {
         rule = rule.field_path(format!(".{field}"));
     }
