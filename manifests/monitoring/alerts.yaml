@@ -100,6 +100,25 @@ groups:
         annotations:
           summary: One or more brokers are fenced.
           runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokerfenced
+      - alert: DmqBrokerQuarantined
+        expr: |
+          max without (stage) (dmq_kafka_broker_quarantine{job=~"dmq-metadata.*"}) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: Broker {{ $labels.broker }} is quarantined or on probation ({{ $labels.reason }}). Check its disks and network.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokerquarantined
+      - alert: DmqBrokerSick
+        expr: |
+          max without (evidence, obstacle) (dmq_kafka_broker_sick{job=~"dmq-metadata.*",evidence!="slow"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          # The evidence is not a label, because a change would restart the wait.
+          summary: >-
+            Broker {{ $labels.broker }} looks sick
+            ({{ range printf "dmq_kafka_broker_sick{job=%q,broker=%q}" $labels.job $labels.broker | query }}{{ .Labels.evidence }}{{ end }}),
+            but is not quarantined. Run dmqctl check.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokersick
       - alert: DmqLogDirectoryOffline
         expr: |
           dmq_kafka_log_directory_offline{job=~"dmq-metadata.*"} == 1

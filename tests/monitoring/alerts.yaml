@@ -173,3 +173,30 @@ tests:
         exp_samples:
           - {labels: '{alertname="DmqLogDirectoryOffline",broker="2",directory="/a"}', value: 1}
           - {labels: '{alertname="DmqLogDirectoryAlmostFull",broker="2",directory="/b"}', value: 1}
+  - name: quarantine fires at once and through probation, and a sick broker unless it is only slow
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_kafka_broker_quarantine{job="dmq-metadata",broker="1",stage="QUARANTINED",reason="stalled"}', values: '_x19 1 stale'}
+      - {series: 'dmq_kafka_broker_quarantine{job="dmq-metadata",broker="1",stage="PROBATION",reason="stalled"}', values: '_x20 1 stale'}
+      - {series: 'dmq_kafka_broker_sick{job="dmq-metadata",broker="2",evidence="stuck_links",obstacle="frozen"}', values: '_x19 1 stale'}
+      - {series: 'dmq_kafka_broker_sick{job="dmq-metadata",broker="2",evidence="stuck_fetch",obstacle="cannot_spare"}', values: '_x20 1 stale'}
+      - {series: 'dmq_kafka_broker_sick{job="dmq-metadata-well",broker="3",evidence="slow",obstacle="only_slow"}', values: '1x30'}
+    promql_expr_test:
+      - expr: count by (alertname, broker) (ALERTS{alertstate="firing"})
+        eval_time: 19m
+        exp_samples: [{labels: '{alertname="DmqBrokerQuarantined",broker="1"}', value: 1}]
+      - expr: count by (alertname, broker, reason) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DmqBrokerQuarantined",broker="1",reason="stalled"}', value: 1}
+          - {labels: '{alertname="DmqBrokerSick",broker="2"}', value: 1}
+    alert_rule_test:
+      - alertname: DmqBrokerSick
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: dmq-metadata, broker: "2", severity: critical}
+            exp_annotations:
+              summary: Broker 2 looks sick (stuck_fetch), but is not quarantined. Run dmqctl check.
+              runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokersick

@@ -110,7 +110,7 @@ async fn dashboard_and_alert_queries_match_exported_metrics() -> anyhow::Result<
 }
 
 /// Returns the metrics used by the alert rules, except backup metrics, which nodes do not export,
-/// `dmq_alarm`, which a healthy node omits, and those of log directories, which need real brokers.
+/// those that a healthy cluster omits, and those of log directories, which need real brokers.
 fn alert_metrics() -> BTreeSet<String> {
     let text: String = rules()
         .iter()
@@ -122,6 +122,7 @@ fn alert_metrics() -> BTreeSet<String> {
             word.starts_with("dmq_") && !word.starts_with("dmq_backup_") && *word != "dmq_alarm"
         })
         .filter(|word| !word.starts_with("dmq_kafka_log_directory_"))
+        .filter(|word| !["dmq_kafka_broker_quarantine", "dmq_kafka_broker_sick"].contains(word))
         .map(str::to_owned)
         .collect()
 }

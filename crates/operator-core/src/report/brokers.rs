@@ -1,12 +1,13 @@
 //! The conditions about brokers. The messages of `BrokersOnline` and `PartitionsAvailable` are
 //! terse, because they are columns of `kubectl get`. `BrokersHealthy` has the details.
 
-use dmq_api::rest::broker_health::{BrokerHealth, FindingKind};
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_crd::condition::{BROKERS_HEALTHY, BROKERS_ONLINE, PARTITIONS_AVAILABLE};
 use dmq_crd::{DmqMetadataClusterStatus as Status, Reason};
 
 use super::condition_rules::Verdict;
 use super::events::EventNote;
+use super::text::tidy;
 
 const DIRECTORY_OFFLINE: &str = "LogDirectoryOffline";
 
@@ -81,9 +82,29 @@ pub fn directory_event(last: Option<&Status>, health: &BrokerHealth) -> Option<E
         .then(|| EventNote::warning(now.reason, &now.message))
 }
 
+/// Returns a warning for each finding about a sick broker that the stored status does not have.
+pub fn quarantine_events(last: Option<&Status>, health: &BrokerHealth) -> Vec<EventNote> {
+    let now = details(health);
+    let before = last.and_then(|last| last.condition(BROKERS_HEALTHY));
+    let event = |finding: &BrokerProblem| {
+        let reason = match finding.kind {
+            FindingKind::BrokerQuarantined => "BrokerQuarantined",
+            FindingKind::BrokerOnProbation => "BrokerOnProbation",
+            FindingKind::BrokerSuspected => "BrokerSuspected",
+            _ => return None,
+        };
+        let text = tidy(&finding.message);
+        let is_new =
+            now.message.contains(&text) && before.is_none_or(|it| !it.message.contains(&text));
+        is_new.then(|| EventNote::warning(Reason::from(reason), &text))
+    };
+    let findings = health.problems.iter().chain(&health.warnings);
+    findings.filter_map(event).collect()
+}
+
 #[cfg(test)]
 mod tests {
-    use dmq_api::rest::broker_health::{BrokerProblem, LogDirectory};
+    use dmq_api::rest::broker_health::LogDirectory;
     use serde_json::json;
 
     use super::*;
@@ -94,18 +115,42 @@ mod tests {
             .collect()
     }
 
+    fn stored(health: &BrokerHealth) -> Status {
+        let it = details(health);
+        let condition = json!({
+            "type": it.type_, "status": it.status, "reason": it.reason.as_str(),
+            "message": it.message, "lastTransitionTime": "2026-01-01T00:00:00Z",
+        });
+        serde_json::from_value(json!({"conditions": [condition]})).unwrap()
+    }
+
+    #[test]
+    fn each_stage_of_a_quarantine_causes_one_event() {
+        let mut health = BrokerHealth::default();
+        for (kind, message) in [
+            (FindingKind::BrokerSuspected, "broker 2 appears to be sick"),
+            (
+                FindingKind::BrokerQuarantined,
+                "broker 2 is quarantined: bad  disk",
+            ),
+            (FindingKind::BrokerOnProbation, "broker 2 is on probation"),
+        ] {
+            let before = stored(&health);
+            health.problems = vec![kind.finding(message, ""), BrokerProblem::new("other", "")];
+            let events = quarantine_events(Some(&before), &health);
+            assert_eq!(events.len(), 1);
+            assert_eq!(events[0].reason.as_str(), format!("{kind:?}"));
+            assert!(quarantine_events(Some(&stored(&health)), &health).is_empty());
+        }
+    }
+
     #[test]
     fn offline_directory_causes_one_event() {
         let (mut health, mut directory) = (BrokerHealth::default(), LogDirectory::default());
         directory.offline_replicas = 1;
         health.log_directories.push(directory);
         health.problems = vec![FindingKind::DirectoryOffline.finding("/b is offline", "")];
-        let it = details(&health);
-        let condition = json!({
-            "type": it.type_, "status": it.status, "reason": it.reason.as_str(),
-            "message": it.message, "lastTransitionTime": "2026-01-01T00:00:00Z",
-        });
-        let status: Status = serde_json::from_value(json!({"conditions": [condition]})).unwrap();
+        let status = stored(&health);
         let event = directory_event(None, &health).unwrap();
         assert_eq!(event.note, "/b is offline");
         assert_eq!(directory_event(Some(&status), &health), None);

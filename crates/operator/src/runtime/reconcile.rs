@@ -171,8 +171,10 @@ async fn execute(
     let (done, outcome) = actor.act(&plan.actions).await;
     let mut notes = report::events(&key.name, last_status, &next, plan, &done);
     let leader = observation.state.leader.as_ref();
-    let health = leader.and_then(|leader| leader.brokers.as_ref());
-    notes.extend(health.and_then(|health| report::directory_event(last_status, health)));
+    if let Some(health) = leader.and_then(|leader| leader.brokers.as_ref()) {
+        notes.extend(report::directory_event(last_status, health));
+        notes.extend(report::quarantine_events(last_status, health));
+    }
     events::publish(context, cluster, &notes).await;
     if let Err(error) = &outcome {
         events::failed(context, cluster, error).await;
