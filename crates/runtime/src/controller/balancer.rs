@@ -17,6 +17,7 @@ const ELECTIONS_MAX: usize = 100_000;
 /// Runs forever. A newly elected controller waits a full interval before its first round.
 pub async fn run(handle: Handle) {
     let (mut preferred_at, mut unclean_at) = (Instant::now(), Instant::now());
+    let mut quarantines = 0;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let status = handle.status();
@@ -25,6 +26,7 @@ pub async fn run(handle: Handle) {
             || status.is_leadership_frozen
         {
             (preferred_at, unclean_at) = (Instant::now(), Instant::now());
+            quarantines = 0;
             continue;
         }
         if unclean_at.elapsed() >= UNCLEAN_INTERVAL {
@@ -35,7 +37,12 @@ pub async fn run(handle: Handle) {
             unclean_at = Instant::now();
         }
         let interval = balance::interval_seconds(&handle.view().image);
-        if interval.is_some_and(|seconds| preferred_at.elapsed().as_secs() >= seconds) {
+        // A broker that has passed its probation is in sync, so it need not wait for the interval.
+        let count = handle.view().image.quarantines().count();
+        let has_released = count < std::mem::replace(&mut quarantines, count);
+        if interval
+            .is_some_and(|seconds| has_released || preferred_at.elapsed().as_secs() >= seconds)
+        {
             let find = |image: &Image| first_round(balance::elections(image));
             if let Err(error) = round(&handle, "preferred", find).await {
                 tracing::warn!(%error, "failed to elect preferred leaders");
