@@ -83,6 +83,13 @@ impl FakeReplicas {
         Ok(())
     }
 
+    /// Keeps its session without fetching the metadata log, like a broker whose disk hangs.
+    pub async fn heartbeat(&self, controller: u16) -> anyhow::Result<()> {
+        let mut broker = FakeBroker::connect_only(controller, self.id).await?;
+        broker.epoch = self.epoch;
+        broker.heartbeat().await.map(drop)
+    }
+
     pub async fn fence(&self, controller: u16) -> anyhow::Result<()> {
         let request = BrokerHeartbeatRequest::default()
             .with_broker_id(BrokerId(self.id))
