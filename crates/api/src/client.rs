@@ -8,6 +8,7 @@ mod error;
 mod events;
 mod kafka;
 mod plans;
+mod quarantine;
 mod retry;
 mod rows;
 mod setup;

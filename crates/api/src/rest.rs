@@ -17,6 +17,7 @@ pub mod membership;
 pub mod planning;
 pub mod plans;
 pub mod progress;
+pub mod quarantine;
 pub mod query;
 pub mod quorum;
 pub mod replica_ranges;

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::quarantine::BrokerQuarantine;
+
 /// The most partitions that a probe names.
 pub const NAMED_PARTITIONS_MAX: usize = 100;
 /// The most brokers that a problem names.
@@ -41,6 +43,9 @@ pub struct BrokerHealth {
     /// and have replicas.
     #[serde(default)]
     pub log_directories: Vec<LogDirectory>,
+    /// The brokers that are quarantined or on probation. Omitted if empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub quarantines: Vec<BrokerQuarantine>,
 }
 
 /// A log directory of a Kafka broker. It has an ID, a path or both.
@@ -85,6 +90,14 @@ pub enum FindingKind {
     BrokersHeld,
     /// Brokers that are fenced or not registered.
     BrokersDown,
+    /// A quarantined broker.
+    BrokerQuarantined,
+    /// A broker that may follow again after a quarantine, but not lead yet.
+    BrokerOnProbation,
+    /// A broker that appears to be sick, but is not quarantined.
+    BrokerSuspected,
+    /// A broker that replicates, but falls behind.
+    BrokerSlow,
     /// An offline log directory.
     DirectoryOffline,
     /// A log directory that is nearly full, or whose usage is unknown.

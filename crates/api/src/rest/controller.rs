@@ -116,7 +116,7 @@ pub struct ClusterBroker {
     /// The broker's registration.
     #[serde(flatten)]
     pub broker: BrokerResponse,
-    /// Whether the broker is unfenced.
+    /// Whether the broker is unfenced, and no quarantine hides it from clients.
     pub alive: bool,
 }
 
