@@ -5,4 +5,5 @@ mod bad_input;
 mod kafka_export;
 mod offline_commands;
 mod operator_configuration;
+mod quarantine;
 mod topic_deletion;

@@ -8,5 +8,6 @@
 mod access;
 mod browser;
 mod moves;
+mod quarantine;
 mod sizes;
 mod steps;

@@ -264,6 +264,12 @@ impl RequestBody for NoBody {
     }
 }
 
+impl RequestBody for dmq_api::rest::quarantine::QuarantineRequest {
+    fn read(parts: &Parts, bytes: &[u8]) -> Result<Self, ApiError> {
+        optional(parts, bytes)
+    }
+}
+
 /// Implements `RequestBody` for required JSON bodies.
 macro_rules! json_bodies {
     ($($body:ty),*) => {$(

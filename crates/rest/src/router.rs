@@ -25,8 +25,8 @@ use crate::openapi::{Description, describe_errors};
 use crate::routes::{
     batch, broker_health, broker_probes, brokers, changes, cluster, cluster_health, configs,
     controller, events, features, health, jobs, kafka, load, log_ends, membership, partitions,
-    plans, probes, progress, quorum, quorum_health, sizes, snapshots, summary, topics, transaction,
-    ui,
+    plans, probes, progress, quarantine, quorum, quorum_health, sizes, snapshots, summary, topics,
+    transaction, ui,
 };
 use crate::state::{App, Routes};
 use crate::{Surface, java};
@@ -142,6 +142,7 @@ fn metadata_routes() -> Vec<Routes> {
         brokers::routes(),
         broker_health::routes(),
         broker_probes::routes(),
+        quarantine::routes(),
         load::routes(),
         plans::routes(),
         jobs::routes(),

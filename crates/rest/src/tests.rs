@@ -25,6 +25,7 @@ mod openapi;
 mod plan_options;
 mod plans;
 mod probes;
+mod quarantine;
 mod registration;
 mod sizes;
 mod snapshots;

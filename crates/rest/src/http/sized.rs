@@ -48,6 +48,8 @@ pub(crate) fn route(app: &App, path: &str, methods: MethodRouter<App>) -> Method
             return methods.route_layer(from_fn_with_state(app.clone(), by_controller));
         }
         ("/move-jobs" | "/move-jobs/{id}", _) => Need::Required,
+        // Only the controller knows which Kafka brokers look sick.
+        ("/broker-health", _) if app.kafka.is_some() => Need::Preferred,
         ("/health", _)
         | (
             "/sizes" | "/sizes/topics" | "/log-ends" | "/reassignments/progress" | "/broker-health",

@@ -79,7 +79,7 @@ pub(super) fn since(
 
 /// Builds a push that contains only the broker list.
 pub(super) fn of_brokers(image: &Image) -> Update {
-    let shown = |broker: &Broker| json!({"id": broker.id.0, "host": broker.host.as_str(), "port": broker.port, "alive": !broker.fenced});
+    let shown = |broker: &Broker| json!({"id": broker.id.0, "host": broker.host.as_str(), "port": broker.port, "alive": !broker.appears_fenced()});
     Update {
         kind: "BROKER_UPDATE",
         version: None,

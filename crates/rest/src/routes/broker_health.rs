@@ -10,7 +10,7 @@ use dmq_runtime::ids::now;
 use utoipa_axum::routes;
 
 use super::summary::scan;
-use super::{jobs, log_directories, log_ends, unfinished};
+use super::{jobs, log_directories, log_ends, sick_brokers, unfinished};
 use crate::error::ApiError;
 use crate::extract::{Params, freshness};
 use crate::openapi::{ReadErrors, ValidationFailed};
@@ -64,6 +64,8 @@ pub(super) fn assess(app: &App, image: &Image, counts: Option<StateCounts>) -> B
     health
         .warnings
         .extend(denial.map(|it| BrokerProblem::new(it, "")));
+    let findings = app.health.findings.borrow().clone();
+    sick_brokers::assess(&mut health, image, &findings);
     let (jobs, now_ms) = (jobs::rows(app, image), now().0.unsigned_abs());
     health.warnings.extend(unfinished::warnings(&jobs, now_ms));
     health

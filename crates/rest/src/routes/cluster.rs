@@ -179,7 +179,7 @@ fn cluster(image: &Image, status: &PublishedStatus, now: i64) -> ClusterResponse
 fn broker(broker: &Broker) -> ClusterBroker {
     ClusterBroker {
         broker: convert::broker(broker),
-        alive: !broker.fenced,
+        alive: !broker.appears_fenced(),
     }
 }
 

@@ -19,7 +19,7 @@ const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
 
 /// Routes that need more than the reader role, and the role each requires. Routes in `OPEN` need no
 /// account at all.
-const CHANGES: [(&str, &str); 37] = [
+const CHANGES: [(&str, &str); 39] = [
     ("DELETE /reassignments", "writer"),
     ("PUT /reassignments", "writer"),
     ("DELETE /reassignments/throttles", "writer"),
@@ -40,6 +40,8 @@ const CHANGES: [(&str, &str); 37] = [
     ("DELETE /brokers/{id}", "writer"),
     ("DELETE /brokers/{id}/cordon", "writer"),
     ("PUT /brokers/{id}/cordon", "writer"),
+    ("DELETE /brokers/{id}/quarantine", "admin"),
+    ("PUT /brokers/{id}/quarantine", "admin"),
     ("DELETE /quorum/observers/{id}", "admin"),
     ("DELETE /topics/{topic}", "writer"),
     ("GET /quorum/snapshots/latest", "admin"),

@@ -57,6 +57,8 @@ fn admin_routes_match_the_expected_list() {
     assert_eq!(
         admin,
         [
+            "DELETE /brokers/1/quarantine",
+            "PUT /brokers/1/quarantine",
             "PATCH /configs/users/1",
             "PUT /features",
             "PATCH /kafka/acls",

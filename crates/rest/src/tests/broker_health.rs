@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 
 use super::fake::TestServer;
 
-async fn send(server: &TestServer, method: &str, path: &str, body: Value) {
+pub(super) async fn send(server: &TestServer, method: &str, path: &str, body: Value) {
     let response = server.json(method, path, &body.to_string()).await;
     assert_eq!(response.status, 200, "{}", response.json());
 }
 
 /// Creates four brokers, and `orders` on the first three with a minimum ISR of 2.
-async fn cluster() -> TestServer {
+pub(super) async fn cluster() -> TestServer {
     let server = TestServer::new();
     for id in 1..=4 {
         server.member.broker(id);

@@ -74,6 +74,14 @@ export function topicState(topic) {
   return badges.length ? element("span", { class: "badges" }, joined(badges, " ")) : "in sync";
 }
 
+/** @type {Record<string, [Tone, string]>} */
+const SICKNESSES = {
+  BROKER_QUARANTINED: ["bad", "quarantined"],
+  BROKER_SUSPECTED: ["bad", "appears sick"],
+  BROKER_ON_PROBATION: ["warn", "on probation"],
+  BROKER_SLOW: ["warn", "slow"],
+};
+
 /**
  * Lists what is unusual about a broker, most serious first.
  * @param {Broker} broker
@@ -86,6 +94,10 @@ export function brokerConditions(broker) {
   if (!registered) found.push(["bad", "not registered"]);
   else if (fenced) found.push(["bad", "fenced"]);
   else if (shuttingDown) found.push(["warn", "shutting down"]);
+  for (const { kind } of broker.findings ?? []) {
+    const sickness = SICKNESSES[kind];
+    if (sickness) found.push(sickness);
+  }
   for (const { isOffline, path, id } of directories) {
     if (isOffline) found.push(["bad", `directory ${path ?? id} offline`]);
   }

@@ -41,7 +41,8 @@
 /** @typedef {{quorum: Quorum, health: Health}} Status */
 
 /**
- * @typedef {{message: string, command: string, isCritical: boolean}} Finding
+ * @typedef {{kind: string, subject: string | null, message: string, command: string,
+ *   isCritical: boolean}} Finding
  * @typedef {Record<"problems" | "warnings" | "notes", Finding[]>} Findings
  * @typedef {Findings & {healthy: boolean, headline: string}} ClusterHealth From `GET /health`.
  */
@@ -50,7 +51,12 @@
  * @typedef {object} BrokerHealth
  * @property {number[]} [demotedBrokers]
  * @property {LogDirectory[]} [logDirectories]
+ * @property {Quarantine[]} [quarantines]
+ * @property {Finding[]} problems
+ * @property {Finding[]} warnings
  */
+
+/** @typedef {{brokerId: number, isAutomatic: boolean, reason: string, sinceMs: number}} Quarantine */
 
 /**
  * @typedef {object} LogDirectory
@@ -125,7 +131,8 @@
 
 /**
  * @typedef {{size?: BrokerSize, directories?: LogDirectory[]}} Disks
- * @typedef {Load & Partial<Registration> & Disks & {demoted?: boolean}} Broker
+ * @typedef {{demoted?: boolean, quarantine?: Quarantine, findings?: Finding[]}} Conditions
+ * @typedef {Load & Partial<Registration> & Disks & Conditions} Broker
  */
 
 /**

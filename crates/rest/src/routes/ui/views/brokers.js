@@ -87,11 +87,15 @@ async function readBrokers(read) {
   const byId = new Map(registrations.map((broker) => [broker.id, broker]));
   const { known, unknown } = await sizes;
   /** @type {BrokerHealth} */
-  const { logDirectories = [], demotedBrokers = [] } = await read("broker-health");
+  const health = await read("broker-health");
+  const { logDirectories = [], demotedBrokers = [], quarantines = [] } = health;
+  const findings = health.problems.concat(health.warnings ?? []);
   const brokers = load.brokers.map((it) => ({
     ...byId.get(it.id),
     ...it,
     demoted: demotedBrokers.includes(it.id),
+    quarantine: quarantines.find(({ brokerId }) => brokerId === it.id),
+    findings: findings.filter(({ subject }) => subject === `broker/${it.id}`),
     size: known.get(it.id),
     directories: logDirectories.filter(({ brokerId }) => brokerId === it.id),
   }));
@@ -129,6 +133,8 @@ export async function brokerView(route, read) {
   if (!broker) return [card(top, note("This broker does not exist."))];
   const details = facts({
     "State": brokerState(broker),
+    "Quarantine": quarantineOf(broker),
+    "Reason": broker.quarantine?.reason ?? null,
     "Rack": broker.rack ?? "–",
     "Replicas": number(broker.replicas),
     "Leaders": number(broker.leaders),
@@ -146,6 +152,11 @@ export async function brokerView(route, read) {
   ]);
   const error = broker.size?.error ? `Failed to measure this broker: ${broker.size.error}` : "";
   return [card(top, details, note(error), listeners(broker)), ...directoryCards(broker), ...cards];
+}
+
+/** @param {Broker} broker */
+function quarantineOf({ quarantine: it }) {
+  return it ? `${it.isAutomatic ? "automatic" : "manual"}, since ${dateTime(it.sinceMs)}` : null;
 }
 
 /** @param {Broker} broker */

@@ -9,7 +9,8 @@ import { card } from "../widgets.js";
 /** @import { Tone } from "../widgets.js" */
 /**
  * @typedef {{events: HealthEvent[], offlineDirectories?: DirectoryEvent[],
- *   moves?: {timestamp: number, message: string}[]}} HealthEvents
+ *   moves?: {timestamp: number, message: string}[],
+ *   quarantines?: {timestamp: number, stage: string, message: string}[]}} HealthEvents
  */
 /** @typedef {{key: string, timestamp: number, tone: Tone, text: string}} Line */
 
@@ -42,6 +43,10 @@ export async function eventsCard() {
   }
   for (const { timestamp, message: text } of health.moves ?? []) {
     lines.push({ key: `${timestamp} ${text}`, timestamp, tone: "warn", text: capitalised(text) });
+  }
+  for (const { timestamp, stage, message: text } of health.quarantines ?? []) {
+    const tone = stage === "QUARANTINED" ? "bad" : stage === "RELEASED" ? "good" : "warn";
+    lines.push({ key: `${timestamp} ${text}`, timestamp, tone, text: capitalised(text) });
   }
   lines.sort((a, b) => a.timestamp - b.timestamp).reverse();
   const items = lines.map(({ key, timestamp, tone, text }) => {

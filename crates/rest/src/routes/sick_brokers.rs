@@ -1,0 +1,131 @@
+//! The part of the verdict that covers quarantined, suspected and slow brokers.
+//!
+//! A message has the evidence before its first semicolon, where the headline ends. It has no
+//! durations, because the operator copies it into a condition.
+
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
+use dmq_api::rest::quarantine::{BrokerQuarantine, QuarantineStage};
+use dmq_detector::stalls::{Evidence, Finding, Obstacle};
+use dmq_metadata::quarantine::{self, Origin, Quarantine, Stage};
+use dmq_metadata::{BrokerId, Image};
+
+const INSPECT: &str = "check its disks, network and GC pauses";
+
+/// Adds the quarantines and the detector's findings, ahead of the problems that they cause.
+pub(super) fn assess(health: &mut BrokerHealth, image: &Image, findings: &[Finding]) {
+    health.quarantines = image.quarantines().map(|(id, it)| row(id, it)).collect();
+    let stored = image
+        .quarantines()
+        .map(|(id, it)| (id, of_quarantine(image, id, it)));
+    // The findings can be one tick older than the image.
+    let current = (findings.iter()).filter(|it| {
+        image
+            .broker(it.broker)
+            .is_some_and(|it| !it.is_quarantined())
+    });
+    let mut causes = Vec::new();
+    for (id, found) in stored.chain(current.map(|it| (it.broker, of_suspect(it)))) {
+        let found = found.about("broker", id);
+        let is_working = matches!(
+            found.kind,
+            FindingKind::BrokerSlow | FindingKind::BrokerOnProbation
+        );
+        // A fenced broker is already a problem, and that is the one to solve first.
+        if is_working || !image.has_replicas_on(id) || health.fenced_brokers.contains(&id.0) {
+            health.warnings.push(found.critical(false));
+        } else {
+            causes.push(found);
+        }
+    }
+    health.problems.splice(..0, causes);
+}
+
+fn row(id: BrokerId, stored: &Quarantine) -> BrokerQuarantine {
+    let mut row = BrokerQuarantine::default();
+    (row.broker_id, row.since_ms, row.strikes) = (id.0, stored.since.0, stored.strikes);
+    row.stage = match stored.stage {
+        Stage::Quarantined => QuarantineStage::Quarantined,
+        Stage::Probation => QuarantineStage::Probation,
+    };
+    row.is_automatic = stored.origin == Origin::Automatic;
+    row.reason.clone_from(&stored.reason);
+    row
+}
+
+fn of_quarantine(image: &Image, id: BrokerId, stored: &Quarantine) -> BrokerProblem {
+    let reason = match stored.reason.as_str() {
+        "" => String::new(),
+        reason => format!(" ({reason})"),
+    };
+    let details = format!("brokers get {id}");
+    if stored.stage == Stage::Probation {
+        let message = format!(
+            "broker {id} is on probation after a quarantine{reason}; the controller lets it lead \
+             again once it has kept up"
+        );
+        return FindingKind::BrokerOnProbation.finding(message, details);
+    }
+    let message = match stored.origin {
+        Origin::Automatic => format!(
+            "broker {id} is quarantined{reason}; {INSPECT}, and the controller releases it once it \
+             recovers or restarts"
+        ),
+        Origin::Manual => format!(
+            "broker {id} is quarantined by an administrator{reason}; run `brokers release {id}` \
+             once it is repaired"
+        ),
+    };
+    let found = quarantine::assess(image, id);
+    let (kept, blocked) = (found.kept.len(), found.blocked.len());
+    let mut parts = vec![message];
+    parts.extend((kept > 0).then(|| format!("partitions that still depend on it: {kept}")));
+    parts.extend((blocked > 0).then(|| {
+        format!("partitions that reject writes with acks=all until it is released and in sync: {blocked}")
+    }));
+    let command = if parts.len() > 1 {
+        preview(id)
+    } else {
+        details
+    };
+    // Only the detector's evidence shows that the broker fails to serve what it keeps.
+    let is_critical = blocked > 0 || (kept > 0 && stored.origin == Origin::Automatic);
+    FindingKind::BrokerQuarantined
+        .finding(parts.join("; "), command)
+        .critical(is_critical)
+}
+
+fn of_suspect(finding: &Finding) -> BrokerProblem {
+    let (id, evidence) = (finding.broker, &finding.evidence);
+    let details = format!("brokers get {id}");
+    if matches!(evidence, Evidence::Slow { .. }) {
+        let message = format!("broker {id} is slow ({evidence}); {INSPECT}");
+        return FindingKind::BrokerSlow.finding(message, details);
+    }
+    let (advice, command) = match finding.obstacle {
+        Some(Obstacle::SeveralSuspects | Obstacle::Ambiguous | Obstacle::ControllerUnsure) => (
+            "check the network and the load of the whole cluster",
+            "brokers list".to_owned(),
+        ),
+        Some(Obstacle::Frozen) => ("end the hold first", "kafka status".to_owned()),
+        Some(Obstacle::FeatureLevel) => ("repair or stop it", details),
+        Some(Obstacle::ReportOnly | Obstacle::CannotSpare | Obstacle::AnotherQuarantined(_)) => {
+            ("repair it, or preview a manual quarantine", preview(id))
+        }
+        _ => (INSPECT, details),
+    };
+    let status = finding.obstacle.map_or_else(
+        || "it is being quarantined".to_owned(),
+        |obstacle| format!("it is not quarantined because {obstacle}"),
+    );
+    let may_be_working = matches!(
+        finding.obstacle,
+        Some(Obstacle::StillReplicating | Obstacle::Starting | Obstacle::ControllerUnsure)
+    );
+    let message = format!("broker {id} appears to be sick ({evidence}); {status}; {advice}");
+    let found = FindingKind::BrokerSuspected.finding(message, command);
+    found.critical(!may_be_working)
+}
+
+fn preview(id: BrokerId) -> String {
+    format!("brokers quarantine {id} --dry-run")
+}

@@ -1,0 +1,190 @@
+//! Tests the preview of a quarantine, and the verdict on sick brokers.
+
+use std::time::Duration;
+
+use dmq_api::rest::broker_health::{BrokerHealth, FindingKind};
+use dmq_api::rest::quarantine::QuarantineStage;
+use dmq_detector::stalls::{Evidence, Finding, Obstacle};
+use dmq_metadata::quarantine::Stage;
+use dmq_metadata::{BrokerId, FeatureLevel, SetQuarantine};
+use serde_json::json;
+
+use super::broker_health::{cluster, send};
+use super::fake::TestServer;
+
+const PATH: &str = "/brokers/1/quarantine";
+const PREVIEW: &str = "/brokers/1/quarantine?validateOnly=true";
+
+async fn health(server: &TestServer) -> BrokerHealth {
+    serde_json::from_value(server.get("/broker-health").await.json()).unwrap()
+}
+
+fn suspect(server: &TestServer, id: u32, evidence: Evidence, obstacle: Obstacle) {
+    let finding = Finding {
+        broker: BrokerId(id),
+        evidence,
+        since: Duration::ZERO,
+        obstacle: Some(obstacle),
+    };
+    server.rest.app.health.findings.send_replace(vec![finding]);
+}
+
+fn set_automatically(server: &TestServer, stage: Stage) {
+    let view = server.rest.app.handle.view();
+    let broker = view.image.broker(BrokerId(1)).unwrap();
+    server
+        .member
+        .commit(SetQuarantine::automatic(broker, Some(stage), "it hangs", 2));
+}
+
+#[tokio::test]
+async fn preview_names_every_partition_that_suffers_once() {
+    let server = cluster().await;
+    let single = json!({"topicName": "single", "assignments": vec![[1]; 120]});
+    send(&server, "POST", "/topics", single).await;
+    server.member.fence(3);
+    let kept: Vec<String> = (0..120).map(|number| format!("single-{number}")).collect();
+    let expected = json!({
+        "brokerId": 1, "movedLeaders": 1, "keptPartitions": kept,
+        "underMinIsrPartitions": ["orders-0", "orders-1"], "laggingPartitions": [],
+    });
+    let before = health(&server).await;
+    assert_eq!(server.json("PUT", PREVIEW, "").await.json(), expected);
+    assert_eq!(health(&server).await, before);
+    assert_eq!(server.json("PUT", PATH, "").await.json(), expected);
+    let after = health(&server).await;
+    assert_eq!(
+        (after.offline_partitions, after.under_min_isr_partitions),
+        (0, 2)
+    );
+    assert!(
+        after.problems[0]
+            .message
+            .ends_with("still depend on it: 120"),
+        "{after:?}"
+    );
+}
+
+#[tokio::test]
+async fn verdict_counts_the_partitions_that_wait_for_a_release() {
+    let server = cluster().await;
+    let configs = json!({"min.insync.replicas": "2"});
+    let pair = json!({"topicName": "pair", "assignments": [[1, 2]], "configs": configs});
+    send(&server, "POST", "/topics", pair).await;
+    send(&server, "PUT", PATH, json!({})).await;
+    assert!(!health(&server).await.problems[0].is_critical);
+    server.member.fence(1);
+    let down = health(&server).await;
+    assert_eq!(down.problems[0].kind, FindingKind::BrokersDown);
+    assert_eq!(down.warnings[0].kind, FindingKind::BrokerQuarantined);
+    server.member.broker(1);
+    let found = health(&server).await.problems.remove(0);
+    assert!(
+        found.is_critical && found.message.ends_with("released and in sync: 1"),
+        "{found:?}"
+    );
+    let preview = server.json("PUT", PREVIEW, "").await.json();
+    assert_eq!(preview["underMinIsrPartitions"], json!(["pair-0"]));
+}
+
+#[tokio::test]
+async fn quarantine_and_its_preview_require_level_8() {
+    let server = TestServer::new();
+    server.member.reset_to_level(FeatureLevel(7));
+    server.member.broker(1);
+    for (method, path) in [("PUT", PATH), ("PUT", PREVIEW), ("DELETE", PATH)] {
+        server
+            .json(method, path, "{}")
+            .await
+            .assert_problem(422, "UNSUPPORTED_VERSION");
+    }
+}
+
+#[tokio::test]
+async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
+    let server = cluster().await;
+    let evidence = Evidence::StuckFetch;
+    for (obstacle, command, is_critical) in [
+        (Obstacle::StillReplicating, "brokers get 1", false),
+        (Obstacle::ControllerUnsure, "brokers list", false),
+        (Obstacle::SeveralSuspects, "brokers list", true),
+        (Obstacle::Frozen, "kafka status", true),
+        (Obstacle::FeatureLevel, "brokers get 1", true),
+        (Obstacle::ReportOnly, "brokers quarantine 1 --dry-run", true),
+    ] {
+        suspect(&server, 1, evidence.clone(), obstacle);
+        let found = health(&server).await.problems.remove(0);
+        assert_eq!(found.kind, FindingKind::BrokerSuspected);
+        assert_eq!(found.subject.as_deref(), Some("broker/1"));
+        assert_eq!(
+            (found.command.as_str(), found.is_critical),
+            (command, is_critical)
+        );
+        assert!(
+            found.message.contains(&format!("because {obstacle};")),
+            "{found:?}"
+        );
+    }
+    let headline = format!("Broker 1 appears to be sick ({evidence}).");
+    assert_eq!(server.get("/health").await.json()["headline"], headline);
+}
+
+#[tokio::test]
+async fn broker_that_is_slow_or_has_no_replicas_is_only_a_warning() {
+    let server = cluster().await;
+    let peers = vec![BrokerId(2), BrokerId(3)];
+    for (id, evidence, obstacle, kind) in [
+        (
+            1,
+            Evidence::Slow { peers },
+            Obstacle::OnlySlow,
+            FindingKind::BrokerSlow,
+        ),
+        (
+            4,
+            Evidence::StuckFetch,
+            Obstacle::ReportOnly,
+            FindingKind::BrokerSuspected,
+        ),
+    ] {
+        suspect(&server, id, evidence, obstacle);
+        let found = health(&server).await;
+        assert!(found.problems.is_empty(), "{found:?}");
+        assert_eq!(
+            (found.warnings[0].kind, found.warnings[0].is_critical),
+            (kind, false)
+        );
+    }
+}
+
+#[tokio::test]
+async fn automatic_quarantine_replaces_the_suspicion_and_becomes_a_warning_on_probation() {
+    let server = cluster().await;
+    suspect(&server, 1, Evidence::StuckFetch, Obstacle::Starting);
+    set_automatically(&server, Stage::Quarantined);
+    let found = health(&server).await;
+    let kinds: Vec<_> = found.problems.iter().map(|it| it.kind).collect();
+    assert_eq!(
+        kinds,
+        [FindingKind::BrokerQuarantined, FindingKind::Partitions]
+    );
+    assert!(
+        found.problems[0]
+            .message
+            .starts_with("broker 1 is quarantined (it hangs); check")
+    );
+    assert_eq!(
+        (
+            found.quarantines[0].is_automatic,
+            found.quarantines[0].strikes
+        ),
+        (true, 2)
+    );
+
+    set_automatically(&server, Stage::Probation);
+    let found = health(&server).await;
+    assert_eq!(found.quarantines[0].stage, QuarantineStage::Probation);
+    assert_eq!(found.warnings[0].kind, FindingKind::BrokerOnProbation);
+    assert_eq!(server.json("DELETE", PATH, "").await.status, 204);
+    assert!(health(&server).await.quarantines.is_empty());
+}
