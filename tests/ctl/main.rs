@@ -5,6 +5,7 @@ mod connect;
 mod health;
 mod members;
 mod moves;
+mod quarantine;
 mod restarts;
 mod topics;
 mod users;

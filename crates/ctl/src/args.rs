@@ -61,7 +61,7 @@ pub(crate) enum Metadata {
     /// List partitions, elect leaders, or return a Java broker's replicas to the ISR.
     #[command(subcommand, alias = "partition")]
     Partitions(partitions::Command),
-    /// List, describe, cordon, demote, drain and unregister brokers.
+    /// List, describe, cordon, demote, drain, quarantine and unregister brokers.
     #[command(subcommand, alias = "broker")]
     Brokers(brokers::Command),
     /// Even out replicas, disk usage and leaders across the brokers. Run it again to resume.
@@ -128,7 +128,10 @@ impl Metadata {
     /// Whether the command needs the admin token even if the quorum has no accounts.
     pub(crate) fn needs_admin(&self) -> bool {
         match self {
-            Self::Users(_) => true,
+            Self::Users(_)
+            | Self::Brokers(brokers::Command::Quarantine(_) | brokers::Command::Release { .. }) => {
+                true
+            }
             Self::Acls(command) => !matches!(**command, acls::Command::List { .. }),
             Self::Quotas(command) => !matches!(command, quotas::Command::List(_)),
             Self::Configs(command) => command.changes_an_account(),
@@ -163,6 +166,9 @@ mod tests {
             ("acls remove --principal User:a", true),
             ("quotas unset --user a producer_byte_rate", true),
             ("configs set users a controller_mutation_rate=1", true),
+            ("brokers quarantine 1 --dry-run", true),
+            ("brokers release 1", true),
+            ("brokers list", false),
             ("acls list", false),
             ("quotas list", false),
             ("configs get users a", false),

@@ -57,6 +57,12 @@ brokers demote 4
 brokers cordon 4
 # Return broker 4 to service after a cordon or a drain
 brokers uncordon 4
+# List the partitions that would suffer without broker 4
+brokers quarantine 4 --dry-run
+# Take a sick broker out of service
+brokers quarantine 4 --reason hung-disk
+# Return broker 4 to service after a quarantine
+brokers release 4
 # Remove a broker that has been drained and stopped
 brokers unregister 4
 # Preview a rebalance

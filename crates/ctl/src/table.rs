@@ -137,8 +137,10 @@ fn fit(mut widths: Vec<usize>, limit: usize) -> Vec<usize> {
 /// Returns the style of a cell. `console` disables colours in a pipe and when `NO_COLOR` is set.
 fn style(heading: &str, cell: &str) -> Style {
     match (heading, cell) {
-        ("STATE", "Offline" | "UnderMinIsr" | "Down") => Style::new().red(),
-        ("STATE", "UnderReplicated" | "Fenced" | "Behind" | "Unhealthy") => Style::new().yellow(),
+        ("STATE", "Offline" | "UnderMinIsr" | "Down" | "Quarantined") => Style::new().red(),
+        ("STATE", "UnderReplicated" | "Fenced" | "Behind" | "Unhealthy" | "Probation") => {
+            Style::new().yellow()
+        }
         ("ROLE", "Controller") => Style::new().green(),
         _ => Style::new(),
     }

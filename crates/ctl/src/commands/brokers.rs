@@ -1,5 +1,6 @@
 //! The `brokers` subcommand.
 
+mod quarantine;
 mod vacate;
 mod wait;
 
@@ -9,6 +10,7 @@ use dmq_api::rest::broker_health::{BrokerHealth, LogDirectory};
 use dmq_api::rest::brokers::{BrokerResponse, ListenerBody};
 use dmq_api::rest::planning::Goal;
 use dmq_api::rest::plans::{BrokerLoad, LoadResponse};
+use dmq_api::rest::quarantine::{BrokerQuarantine, QuarantineStage};
 use dmq_api::rest::sizes::BrokerSize;
 use serde::Serialize;
 use serde_json::json;
@@ -56,6 +58,13 @@ pub(crate) enum Command {
         /// Broker ID.
         id: u32,
     },
+    /// Remove a sick broker from leadership and ISRs until it is released.
+    Quarantine(quarantine::Command),
+    /// End a broker's quarantine or probation.
+    Release {
+        /// Broker ID.
+        id: u32,
+    },
     /// Remove a broker's registration. Drain and stop the broker first.
     Unregister {
         /// Broker ID.
@@ -77,6 +86,8 @@ struct Row {
     usage: Option<Usage>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     demoted: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    quarantine: Option<BrokerQuarantine>,
     size: BrokerSize,
     #[serde(rename = "logDirectories", skip_serializing_if = "Vec::is_empty")]
     directories: Vec<LogDirectory>,
@@ -106,6 +117,8 @@ impl Command {
             }
             Self::Cordon { id } => cordon(connection, id, true, format).await,
             Self::Uncordon { id } => cordon(connection, id, false, format).await,
+            Self::Quarantine(command) => Box::pin(command.run(connection, format)).await,
+            Self::Release { id } => Box::pin(quarantine::release(connection, id, format)).await,
             Self::Unregister { id, force } => {
                 Box::pin(unregister(connection, id, force, format)).await
             }
@@ -134,8 +147,10 @@ impl Row {
             .iter()
             .filter(|it| it.broker_id == broker.id);
         let directories = directories.cloned().collect();
+        let mut quarantines = health.quarantines.iter();
         Self {
             demoted: health.demoted_brokers.contains(&broker.id),
+            quarantine: quarantines.find(|it| it.broker_id == broker.id).cloned(),
             broker,
             usage,
             size,
@@ -156,7 +171,7 @@ async fn health(connection: &Connection) -> BrokerHealth {
     health.unwrap_or_else(|error| {
         if !has_code(&error, "NOT_FOUND") {
             print_stderr(&format!(
-                "warning: the log directories were not checked: {error:#}"
+                "warning: the log directories and quarantines were not checked: {error:#}"
             ));
         }
         BrokerHealth::default()
@@ -178,6 +193,7 @@ async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
             let (name, id) = (directory.name(), directory.broker_id);
             print_stderr(&format!("Log directory {name} of broker {id} is offline."));
         }
+        quarantine::warn(&health, None);
     }
     explain_sizes(&rows, &sizes, format);
     Ok(())
@@ -196,6 +212,13 @@ async fn get(connection: &Connection, id: u32, format: Format) -> anyhow::Result
     if matches!(format, Format::Table | Format::Wide) && !row.directories.is_empty() {
         line("")?;
         format.table(&directory_table(&row.directories))?;
+    }
+    if matches!(format, Format::Table | Format::Wide) {
+        if let Some(stored) = &row.quarantine {
+            line("")?;
+            quarantine::describe(stored)?;
+        }
+        quarantine::warn(&health, Some(id));
     }
     explain_sizes(&[row], &sizes, format);
     Ok(())
@@ -279,13 +302,17 @@ fn table(rows: &[Row], format: Format) -> Table {
             broker,
             usage,
             demoted,
+            quarantine,
             size,
             directories,
         } = row;
+        let restriction = quarantine.as_ref().map(|it| it.stage);
         let state = match (broker.fenced, broker.shutting_down) {
             (true, _) => "Fenced",
             (false, true) => "Stopping",
+            (false, false) if restriction == Some(QuarantineStage::Quarantined) => "Quarantined",
             (false, false) if directories.iter().any(|it| it.is_offline) => "Degraded",
+            (false, false) if restriction == Some(QuarantineStage::Probation) => "Probation",
             (false, false) => "Online",
         };
         let mut cells = vec![
