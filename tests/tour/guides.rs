@@ -22,7 +22,7 @@ use dmq_harness::checkout;
 use dmq_harness::local::{CodeBlock, code_blocks, free_port, server_binary};
 
 /// The guides, in the order in which they are followed.
-const GUIDES: [&str; 11] = [
+const GUIDES: [&str; 12] = [
     "install",
     "secure",
     "scale",
@@ -33,6 +33,7 @@ const GUIDES: [&str; 11] = [
     "daily-tasks",
     "move-replicas",
     "remove-broker",
+    "sick-broker",
     "java-brokers",
 ];
 

@@ -330,6 +330,16 @@ expect_no_broker_5() {
   expect "the partitions" '' "$(dmqctl partitions list --broker 5 -o name)"
 }
 
+expect_quarantined_broker_2() {
+  local state
+  state=$(dmqctl brokers get 2 -o json | jq -c '[.quarantine.reason, .leaders]')
+  expect "the reason and the leaders" '["disk hangs",0]' "$state"
+}
+
+expect_released_broker_2() {
+  expect "the quarantine" null "$(dmqctl brokers get 2 -o json | jq .quarantine)"
+}
+
 # java_port SECTION POSITION: prints a port from `services.json`.
 java_port() {
   jq ".services[\"$1-services\"][$2].port" config/services.json
