@@ -300,3 +300,6 @@ impl StallDetector {
         })
     }
 }
+
+#[cfg(test)]
+mod tests;
