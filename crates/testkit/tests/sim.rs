@@ -220,6 +220,31 @@ fn move_jobs_end_cleanly_across_failovers_and_restarts() {
     assert!(total.faults.job_copies > 10 && total.terms > 4, "{total}");
 }
 
+/// `DMQ_SIM_RUNS` sets the number of seeds.
+#[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
+fn quarantines_are_safe_and_timely_across_failovers_and_second_failures() {
+    let (mut total, mut failures) = (sim::Report::default(), Vec::new());
+    let runs = number("DMQ_SIM_RUNS").unwrap_or(10);
+    let all = (1..).map(sim::Params::from_seed);
+    for params in all
+        .filter(|it| it.sick_brokers)
+        .take(runs.try_into().unwrap())
+    {
+        match sim::run_with(params) {
+            Ok(report) => total.add(&report),
+            Err(failure) => failures.push(failure.to_string()),
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    println!("{total}");
+    assert!(
+        total.faults.quarantines > runs && total.faults.releases > 0,
+        "{total}"
+    );
+    assert!(total.terms > 2 * runs, "{total}");
+}
+
 /// Maximum driver delays in microseconds: a negligible one, and two thirds of the election timeout.
 const TURNS: [u64; 2] = [200, 660_000];
 /// Maximum write times in microseconds: a normal disk, and one that is almost slow enough to

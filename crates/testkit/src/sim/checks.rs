@@ -34,6 +34,10 @@ impl World {
             self.finish_jobs()?;
             end = self.time.now + self.params.recovery;
         }
+        if self.params.sick_brokers {
+            self.finish_quarantines()?;
+            end = self.time.now + self.params.recovery;
+        }
         // Stop the clients, so that the log stops growing.
         self.requests.quiet = true;
         if !self.run(end, Self::has_converged)? {
@@ -82,8 +86,10 @@ impl World {
         self.after(gap, Event::Check);
         self.check_deadlines()?;
         self.check_kafka()?;
-        self.report_held_brokers();
-        self.report_crashed_brokers();
+        if !self.params.sick_brokers {
+            self.report_held_brokers();
+            self.report_crashed_brokers();
+        }
         self.requests.member_flags = (0..self.nodes.len())
             .map(|node| self.is_member(node))
             .collect();

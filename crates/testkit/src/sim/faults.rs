@@ -79,7 +79,7 @@ impl World {
     }
 
     /// Simulates `kill -9`. The page cache survives.
-    fn kill(&mut self, node: usize) -> FaultDescription {
+    pub(super) fn kill(&mut self, node: usize) -> FaultDescription {
         self.nodes[node].process.take()?;
         self.faults.kills += 1;
         self.mark_exited(node);

@@ -22,7 +22,7 @@ pub(super) struct History {
     /// Client commands, by the index and term at which they were appended.
     appended: BTreeMap<(LogIndex, Term), Command>,
     /// All commands, including the controller's own, until they are replayed.
-    pub(super) payloads: BTreeMap<(LogIndex, Term), Bytes>,
+    payloads: BTreeMap<(LogIndex, Term), Bytes>,
     /// The log positions at which each attempt was appended.
     places: BTreeMap<RequestId, Vec<(LogIndex, Term)>>,
     /// The outcome that the client received for each attempt.
@@ -174,6 +174,14 @@ impl History {
     /// Returns the term of the entry that was applied at `index`.
     pub(super) fn term_at(&self, index: LogIndex) -> Option<Term> {
         self.applied.get(&index).map(|applied| applied.term)
+    }
+
+    /// Removes and returns the command that was applied at `index`, if that entry has one.
+    pub(super) fn take_command(&mut self, index: LogIndex) -> Result<Option<Envelope>, Violation> {
+        let term = self.term_at(index);
+        let payload = term.and_then(|it| self.payloads.remove(&(index, it)));
+        let envelope = payload.map(|it| Envelope::decode(&it));
+        envelope.transpose().map_err(|it| it.to_string())
     }
 
     /// Records an acknowledged write and checks it against the applied entry.

@@ -2,6 +2,7 @@
 //! broker, a leader or an ISR meanwhile.
 
 use dmq_ids::Rng;
+use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{
     Batch, BrokerId, Command, Election, Envelope, Operation, TopicRef, UpdateLeader,
 };
@@ -73,7 +74,9 @@ fn forbidden_command(entry: &Entry) -> Option<&'static str> {
         command,
         Command::UpdatePartition(_) | Command::UpdateLeader(_) | Command::Batch(_)
     );
-    (is_forbidden || name.contains("BROKER")).then_some(name)
+    let is_quarantine =
+        matches!(&command, Command::SetQuarantine(it) if it.stage == Some(Stage::Quarantined));
+    (is_forbidden || is_quarantine || name.contains("BROKER")).then_some(name)
 }
 
 /// Returns an administrator's election for a random partition, alone or in a batch.
@@ -110,9 +113,13 @@ impl World {
             is_duplicate: false,
         };
         let held = Vec::from_iter((self.plan.chaos && rng.once_in(2)).then_some(broker));
+        self.set_held_brokers(&held);
+    }
+
+    pub(super) fn set_held_brokers(&mut self, held: &[HeldBroker]) {
         for node in 0..self.nodes.len() {
             let pid = self.nodes[node].pid;
-            self.queue_driver(node, pid, DriverInput::HeldBrokers(held.clone()));
+            self.queue_driver(node, pid, DriverInput::HeldBrokers(held.to_vec()));
         }
     }
 }

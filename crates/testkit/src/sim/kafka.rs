@@ -62,12 +62,7 @@ pub(super) fn listener(params: &Params, view: &View) -> Option<FakeListener> {
     params.kafka.then(new)
 }
 
-/// Sometimes returns a command that only a cluster with a Kafka listener gets in these runs.
-pub(super) fn command(view: &View, nodes: usize, rng: &mut Rng) -> Option<Command> {
-    if view.image.feature_level() < FeatureLevel::DATA_PROTECTION || !rng.once_in(5) {
-        return None;
-    }
-    let port = *rng.pick(&[9_093, 9_094])?;
+pub(super) fn voters(nodes: usize, port: u16) -> Vec<Voter> {
     let voter = |node: u32| Voter {
         node: NodeId(node),
         directory: DirectoryId::from_u128(1_000 + u128::from(node)),
@@ -75,7 +70,15 @@ pub(super) fn command(view: &View, nodes: usize, rng: &mut Rng) -> Option<Comman
         host: "localhost".parse().expect("a valid host"),
         port,
     };
-    let voters = (1..).take(nodes).map(voter).collect();
+    (1..).take(nodes).map(voter).collect()
+}
+
+/// Sometimes returns a command that only a cluster with a Kafka listener gets in these runs.
+pub(super) fn command(view: &View, nodes: usize, rng: &mut Rng) -> Option<Command> {
+    if view.image.feature_level() < FeatureLevel::DATA_PROTECTION || !rng.once_in(5) {
+        return None;
+    }
+    let voters = voters(nodes, *rng.pick(&[9_093, 9_094])?);
     Some(if !view.image.serves_kafka() {
         let id_base = 9_000;
         Command::EnableKafka(EnableKafka { id_base, voters })

@@ -21,12 +21,14 @@
 //! | `members` | Configurations, and which disks the quorum can lose |
 //! | `plan`, `messages`, `network`, `faults`, `disk_faults`, `bit_rot` | Fault injection |
 //! | `moves` | Move jobs and their invariants |
+//! | `brokers`, `sickness`, `quarantine` | Sick brokers, the stall detector and its invariants |
 //! | `starvation` | Runs with slow but healthy members |
 //! | `history`, `checks`, `corruption`, `kafka` | Invariants |
 //! | `report`, `trace`, `shrink` | Results, traces and shrinking |
 
 mod admin;
 mod bit_rot;
+mod brokers;
 mod checks;
 mod client;
 mod corruption;
@@ -44,11 +46,13 @@ mod network;
 mod node;
 mod params;
 mod plan;
+mod quarantine;
 mod report;
 mod requests;
 mod responses;
 mod scheduler;
 mod shrink;
+mod sickness;
 mod starvation;
 mod store;
 mod time;

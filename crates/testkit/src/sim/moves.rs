@@ -104,9 +104,7 @@ impl World {
         }
         while self.moves.image.index() < self.history.last() {
             let index = self.moves.image.index().next();
-            let term = self.history.term_at(index);
-            if let Some(payload) = term.and_then(|it| self.history.payloads.remove(&(index, it))) {
-                let envelope = Envelope::decode(&payload).map_err(|it| it.to_string())?;
+            if let Some(envelope) = self.history.take_command(index)? {
                 self.faults.job_copies += self.moves.replay(&envelope)?;
             } else {
                 advance(&mut self.moves.image, index).map_err(|it| it.to_string())?;
@@ -163,7 +161,7 @@ impl World {
         }
     }
 
-    fn propose(
+    pub(super) fn propose(
         &mut self,
         node: usize,
         command: Command,

@@ -22,6 +22,7 @@ use super::hold::HoldChecker;
 use super::kafka;
 use super::moves::Runner;
 use super::params::{MS, Pace, Params};
+use super::sickness::Monitor;
 
 /// The ID of the simulated cluster.
 pub(super) const CLUSTER: &str = "sim";
@@ -105,6 +106,7 @@ pub(super) struct Process {
     pub(super) hold: HoldChecker,
     pub(super) crashes: CrashChecker,
     pub(super) runner: Runner,
+    pub(super) monitor: Option<Monitor>,
     /// The components that already have a wake-up scheduled.
     pub(super) woken: BTreeSet<Part>,
 }
@@ -239,6 +241,7 @@ impl SimNode {
             hold: HoldChecker::default(),
             crashes: CrashChecker::default(),
             runner: Runner::default(),
+            monitor: None,
             view: member.view,
             woken: BTreeSet::new(),
         });

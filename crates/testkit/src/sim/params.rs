@@ -80,6 +80,8 @@ pub struct Params {
     pub kafka: bool,
     /// Whether the controller runs move jobs.
     pub moves: bool,
+    /// Whether the brokers replicate records and get sick, and the controller quarantines them.
+    pub sick_brokers: bool,
     /// Whether this is a run with only slow members and dropped connections, in which the
     /// controller must not change.
     pub starved: bool,
@@ -97,6 +99,8 @@ impl Params {
         let busy = Self::busy(seed, &mut rng);
         if rng.chance(60) {
             Self::quiet(busy, &mut rng)
+        } else if seed > MUTANT_SEEDS && seed.is_multiple_of(8) {
+            Self::sick(busy, &mut rng)
         } else {
             let kafka = seed > MUTANT_SEEDS && seed % 4 == 1;
             let moves = seed > MUTANT_SEEDS && seed % 4 == 3;
@@ -162,9 +166,28 @@ impl Params {
             membership,
             kafka: false,
             moves: false,
+            sick_brokers: false,
             starved: false,
             lying_disks: false,
             cuts: Cuts::default(),
+        }
+    }
+
+    /// The quorum is mostly healthy, because the stall detector does not act otherwise.
+    fn sick(busy: Self, rng: &mut Rng) -> Self {
+        Self {
+            nodes: 3,
+            standby: 0,
+            clients: 0,
+            chaos: 600 * SECOND,
+            fault_gap: rng.between(15, 60) * SECOND,
+            loss: busy.loss.min(5),
+            late: 0,
+            rot: false,
+            membership: false,
+            kafka: true,
+            sick_brokers: true,
+            ..Self::quiet(busy, rng)
         }
     }
 

@@ -201,6 +201,9 @@ counters! {
     rejected_for_hold: "Commands rejected because a Kafka broker was held.",
     fenced_early: "Brokers that were fenced because they were reported as crashed.",
     job_copies: "Copies that move jobs started.",
+    quarantines: "Brokers that the controller quarantined.",
+    probations: "Brokers that it put on probation.",
+    releases: "Brokers that it released.",
     kafka_records: "Records fetched by Kafka brokers.",
     kafka_snapshots: "Snapshots installed by Kafka brokers.",
 }

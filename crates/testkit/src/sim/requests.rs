@@ -43,7 +43,8 @@ pub(super) struct Requests {
 
 impl Requests {
     pub(super) fn new(params: &Params, rng: &mut Rng) -> Self {
-        let numbers = 0..params.clients + BROKERS;
+        let brokers = if params.sick_brokers { 0 } else { BROKERS };
+        let numbers = 0..params.clients + brokers;
         Self {
             clients: numbers
                 .map(|number| Client::new(number, params, rng.split()))

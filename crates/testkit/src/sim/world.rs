@@ -17,6 +17,7 @@ use super::node::{Part, SimNode};
 use super::params::{MS, Params};
 use super::plan::Plan;
 use super::requests::Requests;
+use super::sickness::Sickness;
 use super::starvation::FIRST_ELECTION;
 use super::time::Time;
 use super::transfer::Transfers;
@@ -54,6 +55,8 @@ pub(super) enum Event {
     Starvation(Option<usize>),
     /// The controllers take a step of a move job.
     Moves,
+    /// The brokers that can get sick take a step, and so do the stall detectors.
+    Sickness,
     /// All links are restored.
     Heal,
     /// A database comes back online.
@@ -80,6 +83,7 @@ pub(super) struct World {
     pub(super) history: History,
     pub(super) kafka: Kafka,
     pub(super) moves: Moves,
+    pub(super) sickness: Sickness,
     /// The administrator who changes the membership.
     pub(super) admin: Admin,
     /// Whether the quorum has been initialised.
@@ -110,6 +114,7 @@ impl World {
             history: History::default(),
             kafka: Kafka::new(&params),
             moves: Moves::new(&params),
+            sickness: Sickness::new(&params),
             admin: Admin::new(params.nodes),
             initialized: false,
             plan: Plan::draw(&params),
@@ -141,6 +146,9 @@ impl World {
         }
         if self.params.moves {
             self.after(MS, Event::Moves);
+        }
+        if self.params.sick_brokers {
+            self.after(0, Event::Sickness);
         }
         if self.params.starved {
             self.after(FIRST_ELECTION, Event::Starvation(None));
@@ -217,6 +225,7 @@ impl World {
             Event::Admin => self.admin(),
             Event::Starvation(terms) => return self.starve(terms),
             Event::Moves => return self.run_moves(),
+            Event::Sickness => return self.run_sickness(),
             Event::Heal => self.network.heal(),
             Event::StoreUp(node) => self.nodes[node].database.set_down(false),
             Event::Space(node) => self.nodes[node].disk.set_capacity(u64::MAX),
@@ -322,7 +331,12 @@ impl World {
             pace: self.params.pace,
             nodes: self.params.nodes,
             simulated_micros: self.time.now,
-            recovered_micros: self.time.now.saturating_sub(self.params.chaos),
+            // A probation lasts for minutes, which says nothing about the quorum.
+            recovered_micros: if self.params.sick_brokers {
+                0
+            } else {
+                self.time.now.saturating_sub(self.params.chaos)
+            },
             events: self.time.steps,
             commits: self.history.last().0,
             acknowledged: self.history.acknowledged,
