@@ -21,7 +21,7 @@ jobs:
       - uses: ./.github/actions/cache
       - uses: ./.github/actions/micromamba
       - name: Run suites that need neither root nor Kubernetes
-        run: cargo xtask test --verbose --all --without conformance --without chaos --without image --without kube --without e2e
+        run: cargo xtask test --verbose --all --without kafka --without conformance --without chaos --without image --without kube --without e2e
       - name: Run the unit tests
         if: ${{ !cancelled() }}
         run: cargo test --no-fail-fast
@@ -36,6 +36,17 @@ jobs:
       - uses: ./.github/actions/cache
       - name: Run image and chaos tests (root)
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --verbose chaos image
+  kafka:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - uses: ./.github/actions/cache
+      - name: Run the tests with real Kafka brokers (root)
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --verbose kafka
   conformance:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
