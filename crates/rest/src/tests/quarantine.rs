@@ -7,7 +7,9 @@ use dmq_api::rest::quarantine::QuarantineStage;
 use dmq_detector::stalls::{Evidence, Finding, Obstacle};
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{BrokerId, FeatureLevel, SetQuarantine};
+use dmq_runtime::controller::balancer;
 use serde_json::json;
+use tokio::time::timeout;
 
 use super::broker_health::{cluster, send};
 use super::fake::TestServer;
@@ -187,4 +189,36 @@ async fn automatic_quarantine_replaces_the_suspicion_and_becomes_a_warning_on_pr
     assert_eq!(found.warnings[0].kind, FindingKind::BrokerOnProbation);
     assert_eq!(server.json("DELETE", PATH, "").await.status, 204);
     assert!(health(&server).await.quarantines.is_empty());
+}
+
+#[tokio::test]
+async fn balancer_restores_the_preferred_leader_right_after_a_release() {
+    let (server, path) = (cluster().await, "/topics/orders/partitions/0");
+    server.publish(|status| status.feature_level = FeatureLevel::MAX);
+    send(
+        &server,
+        "POST",
+        &format!("{path}/leader"),
+        json!({"brokerId": 2}),
+    )
+    .await;
+    set_automatically(&server, Stage::Probation);
+    let mut task = Box::pin(balancer::run(server.rest.app.handle.clone()));
+    // The first poll starts the balancer's timer, so that it has ticked when the second times out.
+    for millis in [0, 1_100] {
+        timeout(Duration::from_millis(millis), &mut task)
+            .await
+            .unwrap_err();
+    }
+    assert_eq!(server.get(path).await.json()["leaderId"], 2);
+    server.member.commit(SetQuarantine::release(BrokerId(1)));
+    let restored = async {
+        while server.get(path).await.json()["leaderId"] != 1 {
+            timeout(Duration::from_millis(50), &mut task)
+                .await
+                .unwrap_err();
+        }
+    };
+    // The periodic round is five minutes away.
+    timeout(Duration::from_mins(1), restored).await.unwrap();
 }
