@@ -195,19 +195,15 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .account
                           messageExpression: "\"account is '\" + self.account + \"', but must contain only lowercase letters and digits\""
-                          reason: FieldValueInvalid
                           rule: self.account.matches('^[a-z0-9]+$')
                         - fieldPath: .container
                           messageExpression: "\"container is '\" + self.container + \"', but must contain only lowercase letters, digits, '.', '_' and '-', and start and end with a letter or digit\""
-                          reason: FieldValueInvalid
                           rule: self.container.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                         - fieldPath: .prefix
                           messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                          reason: FieldValueInvalid
                           rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                         - fieldPath: .endpoint
                           messageExpression: "\"endpoint is '\" + self.endpoint + \"', but must be an http:// or https:// URL without the container, such as https://shop.blob.core.usgovcloudapi.net\""
-                          reason: FieldValueInvalid
                           rule: "!has(self.endpoint) || self.endpoint.matches('^https?://[A-Za-z0-9][A-Za-z0-9.-]*(:[0-9]{1,5})?(/[a-z0-9]+)?$')"
                       claim:
                         description: A PersistentVolumeClaim.
@@ -228,11 +224,9 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .name
                           messageExpression: "\"name is '\" + self.name + \"', but must contain only lowercase letters, digits, '.' and '-', and start and end with a letter or digit\""
-                          reason: FieldValueInvalid
                           rule: self.name.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
                         - fieldPath: .prefix
                           messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                          reason: FieldValueInvalid
                           rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                       gcs:
                         description: Google Cloud Storage.
@@ -265,11 +259,9 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .bucket
                           messageExpression: "\"bucket is '\" + self.bucket + \"', but must contain only lowercase letters, digits, '.', '_' and '-', and start and end with a letter or digit\""
-                          reason: FieldValueInvalid
                           rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                         - fieldPath: .prefix
                           messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                          reason: FieldValueInvalid
                           rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                       s3:
                         description: Amazon S3 or an S3-compatible object store.
@@ -325,35 +317,28 @@ spec:
                             x-kubernetes-validations:
                             - fieldPath: .roleArn
                               messageExpression: "\"roleArn is '\" + self.roleArn + \"', but must be the ARN of a role, such as arn:aws:iam::111122223333:role/dmq-backups\""
-                              reason: FieldValueInvalid
                               rule: self.roleArn.matches('^arn:[^ ]+:role/[^ ]+$')
                         required:
                         - bucket
                         type: object
                         x-kubernetes-validations:
                         - message: s3 must set exactly one of credentialsSecretRef or webIdentity
-                          reason: FieldValueInvalid
                           rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                         - fieldPath: .bucket
                           messageExpression: "\"bucket is '\" + self.bucket + \"', but must contain only lowercase letters, digits, '.', '_' and '-', and start and end with a letter or digit\""
-                          reason: FieldValueInvalid
                           rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                         - fieldPath: .prefix
                           messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                          reason: FieldValueInvalid
                           rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                         - fieldPath: .region
                           messageExpression: "\"region is '\" + self.region + \"', but must contain only lowercase letters, digits and hyphens, such as eu-central-1\""
-                          reason: FieldValueInvalid
                           rule: "!has(self.region) || self.region.matches('^[a-z0-9-]+$')"
                         - fieldPath: .endpoint
                           messageExpression: "\"endpoint is '\" + self.endpoint + \"', but must be an http:// or https:// URL with only a host and an optional port, such as https://minio.storage:9000\""
-                          reason: FieldValueInvalid
                           rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
                     type: object
                     x-kubernetes-validations:
                     - message: destination must set exactly one of s3, gcs, azure or claim
-                      reason: FieldValueInvalid
                       rule: "[has(self.s3), has(self.gcs), has(self.azure), has(self.claim)].exists_one(given, given)"
                   retention:
                     default: 7
@@ -371,7 +356,6 @@ spec:
                 x-kubernetes-validations:
                 - fieldPath: .schedule
                   messageExpression: "\"schedule is '\" + self.schedule + \"', but must be a five-field cron expression (minute, hour, day of month, month, day of week), such as 0 3 * * *\""
-                  reason: FieldValueInvalid
                   rule: "!has(self.schedule) || self.schedule.matches('^([*](/[1-9][0-9]?)?|[0-5]?[0-9](-[0-5]?[0-9](/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|[0-5]?[0-9](-[0-5]?[0-9](/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(/[1-9][0-9]?)?)?))*$')"
                 - fieldPath: .destination
                   message: destination is required when schedule is set
@@ -446,19 +430,15 @@ spec:
                                 x-kubernetes-validations:
                                 - fieldPath: .account
                                   messageExpression: "\"account is '\" + self.account + \"', but must contain only lowercase letters and digits\""
-                                  reason: FieldValueInvalid
                                   rule: self.account.matches('^[a-z0-9]+$')
                                 - fieldPath: .container
                                   messageExpression: "\"container is '\" + self.container + \"', but must contain only lowercase letters, digits, '.', '_' and '-', and start and end with a letter or digit\""
-                                  reason: FieldValueInvalid
                                   rule: self.container.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                                 - fieldPath: .prefix
                                   messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                                  reason: FieldValueInvalid
                                   rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                                 - fieldPath: .endpoint
                                   messageExpression: "\"endpoint is '\" + self.endpoint + \"', but must be an http:// or https:// URL without the container, such as https://shop.blob.core.usgovcloudapi.net\""
-                                  reason: FieldValueInvalid
                                   rule: "!has(self.endpoint) || self.endpoint.matches('^https?://[A-Za-z0-9][A-Za-z0-9.-]*(:[0-9]{1,5})?(/[a-z0-9]+)?$')"
                               claim:
                                 description: A PersistentVolumeClaim.
@@ -479,11 +459,9 @@ spec:
                                 x-kubernetes-validations:
                                 - fieldPath: .name
                                   messageExpression: "\"name is '\" + self.name + \"', but must contain only lowercase letters, digits, '.' and '-', and start and end with a letter or digit\""
-                                  reason: FieldValueInvalid
                                   rule: self.name.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
                                 - fieldPath: .prefix
                                   messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                                  reason: FieldValueInvalid
                                   rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                               gcs:
                                 description: Google Cloud Storage.
@@ -516,11 +494,9 @@ spec:
                                 x-kubernetes-validations:
                                 - fieldPath: .bucket
                                   messageExpression: "\"bucket is '\" + self.bucket + \"', but must contain only lowercase letters, digits, '.', '_' and '-', and start and end with a letter or digit\""
-                                  reason: FieldValueInvalid
                                   rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                                 - fieldPath: .prefix
                                   messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                                  reason: FieldValueInvalid
                                   rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                               s3:
                                 description: Amazon S3 or an S3-compatible object store.
@@ -576,35 +552,28 @@ spec:
                                     x-kubernetes-validations:
                                     - fieldPath: .roleArn
                                       messageExpression: "\"roleArn is '\" + self.roleArn + \"', but must be the ARN of a role, such as arn:aws:iam::111122223333:role/dmq-backups\""
-                                      reason: FieldValueInvalid
                                       rule: self.roleArn.matches('^arn:[^ ]+:role/[^ ]+$')
                                 required:
                                 - bucket
                                 type: object
                                 x-kubernetes-validations:
                                 - message: s3 must set exactly one of credentialsSecretRef or webIdentity
-                                  reason: FieldValueInvalid
                                   rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                                 - fieldPath: .bucket
                                   messageExpression: "\"bucket is '\" + self.bucket + \"', but must contain only lowercase letters, digits, '.', '_' and '-', and start and end with a letter or digit\""
-                                  reason: FieldValueInvalid
                                   rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                                 - fieldPath: .prefix
                                   messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                                  reason: FieldValueInvalid
                                   rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                                 - fieldPath: .region
                                   messageExpression: "\"region is '\" + self.region + \"', but must contain only lowercase letters, digits and hyphens, such as eu-central-1\""
-                                  reason: FieldValueInvalid
                                   rule: "!has(self.region) || self.region.matches('^[a-z0-9-]+$')"
                                 - fieldPath: .endpoint
                                   messageExpression: "\"endpoint is '\" + self.endpoint + \"', but must be an http:// or https:// URL with only a host and an optional port, such as https://minio.storage:9000\""
-                                  reason: FieldValueInvalid
                                   rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
                             type: object
                             x-kubernetes-validations:
                             - message: destination must set exactly one of s3, gcs, azure or claim
-                              reason: FieldValueInvalid
                               rule: "[has(self.s3), has(self.gcs), has(self.azure), has(self.claim)].exists_one(given, given)"
                           location:
                             description: Location of the file, as shown in `status.location` of its `DmqMetadataBackup`, such as `s3://my-backups/dmq/meta-1.backup`.
@@ -618,11 +587,9 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .location
                           messageExpression: "\"location is '\" + self.location + \"', but must be a full URL, such as s3://my-backups/dmq/meta-1.backup\""
-                          reason: FieldValueInvalid
                           rule: self.location.matches('^(s3|gs|https?|claim)://[^/ ]+/[^ ]+$')
                         - fieldPath: .checksum
                           messageExpression: "\"checksum is '\" + self.checksum + \"', but must be 64 hexadecimal digits\""
-                          reason: FieldValueInvalid
                           rule: "!has(self.checksum) || self.checksum.matches('^[0-9a-fA-F]{64}$')"
                       lastIncarnation:
                         description: The last `incarnation` that the old quorum reported in `GET /quorum`, such as 2-00c0ffee00c0ffee. Required if that quorum was restored or recovered after the backup was taken; otherwise the new quorum reuses epochs that brokers have already seen. Always required if the quorum serves Kafka, except for a backup written by `kafka import`.
@@ -632,11 +599,9 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: restoreFrom must set exactly one of backup or file
-                      reason: FieldValueInvalid
                       rule: has(self.backup) != has(self.file)
                     - fieldPath: .lastIncarnation
                       messageExpression: "\"lastIncarnation is '\" + self.lastIncarnation + \"', but must be an incarnation as reported by GET /quorum, such as 2-00c0ffee00c0ffee\""
-                      reason: FieldValueInvalid
                       rule: "!has(self.lastIncarnation) || self.lastIncarnation.matches('^[1-9][0-9]{0,17}(-[0-9a-fA-F]{1,16})?$')"
                 type: object
               clusterDomain:
@@ -713,45 +678,35 @@ spec:
                 additionalProperties:
                   maxLength: 256
                   type: string
-                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off, kafka.sizes.*. Changing them triggers a rolling restart."
+                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off, kafka.quarantine, kafka.sizes.*. Changing them triggers a rolling restart."
                 maxProperties: 32
                 type: object
                 x-kubernetes-validations:
-                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off and kafka.sizes.*; the operator manages all other keys
-                  reason: FieldValueInvalid
-                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'kafka.acknowledge-authorizer-off', 'kafka.broker-thread-pools', 'kafka.initial-replication-factor', 'log.format', 'log.level', 'server.page'] || key.startsWith('kafka.sizes.'))
+                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off, kafka.quarantine and kafka.sizes.*; the operator manages all other keys
+                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'kafka.acknowledge-authorizer-off', 'kafka.broker-thread-pools', 'kafka.initial-replication-factor', 'kafka.quarantine', 'log.format', 'log.level', 'server.page'] || key.startsWith('kafka.sizes.'))
                 - message: broker.session-timeout-ms must be a number from 100 to 3600000
-                  reason: FieldValueInvalid
                   rule: "!('broker.session-timeout-ms' in self) || (self['broker.session-timeout-ms'].matches('^[0-9]{1,13}$') && int(self['broker.session-timeout-ms']) >= 100 && int(self['broker.session-timeout-ms']) <= 3600000)"
                 - message: dmq.kraft.raft.snapshot-interval-ms must be a number from 100 to 31536000000
-                  reason: FieldValueInvalid
                   rule: "!('dmq.kraft.raft.snapshot-interval-ms' in self) || (self['dmq.kraft.raft.snapshot-interval-ms'].matches('^[0-9]{1,13}$') && int(self['dmq.kraft.raft.snapshot-interval-ms']) >= 100 && int(self['dmq.kraft.raft.snapshot-interval-ms']) <= 31536000000)"
                 - message: dmq.kraft.raft.kept-entries must be a number from 0 to 1099511627776
-                  reason: FieldValueInvalid
                   rule: "!('dmq.kraft.raft.kept-entries' in self) || (self['dmq.kraft.raft.kept-entries'].matches('^[0-9]{1,13}$') && int(self['dmq.kraft.raft.kept-entries']) >= 0 && int(self['dmq.kraft.raft.kept-entries']) <= 1099511627776)"
                 - message: dmq.kraft.raft.max-idle-interval-ms must be a number from 0 to 86400000
-                  reason: FieldValueInvalid
                   rule: "!('dmq.kraft.raft.max-idle-interval-ms' in self) || (self['dmq.kraft.raft.max-idle-interval-ms'].matches('^[0-9]{1,13}$') && int(self['dmq.kraft.raft.max-idle-interval-ms']) >= 0 && int(self['dmq.kraft.raft.max-idle-interval-ms']) <= 86400000)"
                 - message: dmq.kraft.state-budget-bytes must be a number from 1048576 to 1099511627776
-                  reason: FieldValueInvalid
                   rule: "!('dmq.kraft.state-budget-bytes' in self) || (self['dmq.kraft.state-budget-bytes'].matches('^[0-9]{1,13}$') && int(self['dmq.kraft.state-budget-bytes']) >= 1048576 && int(self['dmq.kraft.state-budget-bytes']) <= 1099511627776)"
                 - message: kafka.initial-replication-factor must be a number from 1 to 32767
-                  reason: FieldValueInvalid
                   rule: "!('kafka.initial-replication-factor' in self) || (self['kafka.initial-replication-factor'].matches('^[0-9]{1,13}$') && int(self['kafka.initial-replication-factor']) >= 1 && int(self['kafka.initial-replication-factor']) <= 32767)"
                 - message: log.format must be human or json
-                  reason: FieldValueInvalid
                   rule: "!('log.format' in self) || self['log.format'] in ['human', 'json']"
                 - message: server.page must be true or false
-                  reason: FieldValueInvalid
                   rule: "!('server.page' in self) || self['server.page'] in ['true', 'false']"
                 - message: kafka.acknowledge-authorizer-off must be true or false
-                  reason: FieldValueInvalid
                   rule: "!('kafka.acknowledge-authorizer-off' in self) || self['kafka.acknowledge-authorizer-off'] in ['true', 'false']"
+                - message: kafka.quarantine must be off or report or act
+                  rule: "!('kafka.quarantine' in self) || self['kafka.quarantine'] in ['off', 'report', 'act']"
                 - message: log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug
-                  reason: FieldValueInvalid
                   rule: "!('log.level' in self) || self['log.level'].matches('^([a-z0-9_:]+=)?(off|error|warn|info|debug|trace)(,([a-z0-9_:]+=)?(off|error|warn|info|debug|trace))*$')"
                 - message: kafka.broker-thread-pools must be a list such as num.io.threads=32,num.replica.fetchers=4
-                  reason: FieldValueInvalid
                   rule: "!('kafka.broker-thread-pools' in self) || self['kafka.broker-thread-pools'].matches('^[a-z0-9._-]+=[1-9][0-9]{0,8}(, ?[a-z0-9._-]+=[1-9][0-9]{0,8})*$')"
               deletionProtection:
                 default: false
@@ -802,15 +757,12 @@ spec:
                 x-kubernetes-validations:
                 - fieldPath: .repository
                   messageExpression: "\"repository is '\" + self.repository + \"', but must be an image name such as ghcr.io/dmq-io/dmq-metadata; set the tag or digest in its own field\""
-                  reason: FieldValueInvalid
                   rule: "!has(self.repository) || self.repository.matches('^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?(:[0-9]+)?(/[a-z0-9]+([._-]+[a-z0-9]+)*)*$')"
                 - fieldPath: .tag
                   messageExpression: "\"tag is '\" + self.tag + \"', but must be 1 to 128 letters, digits, '_', '.' or '-', and must not start with '.' or '-'\""
-                  reason: FieldValueInvalid
                   rule: "!has(self.tag) || self.tag.matches('^[A-Za-z0-9_][A-Za-z0-9_.-]*$')"
                 - fieldPath: .digest
                   messageExpression: "\"digest is '\" + self.digest + \"', but must be sha256: followed by 64 hexadecimal digits\""
-                  reason: FieldValueInvalid
                   rule: "!has(self.digest) || self.digest.matches('^sha256:[a-f0-9]{64}$')"
               kafka:
                 description: Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the defaults. The brokers' settings are published in the ConfigMap and the Secret `<name>-kafka`. Requires feature level 6. Adding this field triggers a rolling restart, and it cannot be removed.
@@ -994,31 +946,23 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: issuerRef is required in mode CertManager and is not allowed in other TLS-enabled modes
-                      reason: FieldValueInvalid
                       rule: self.mode == 'Disabled' || has(self.issuerRef) == (self.mode == 'CertManager')
                     - message: secretRef is required in mode Secrets and is not allowed in other TLS-enabled modes
-                      reason: FieldValueInvalid
                       rule: self.mode == 'Disabled' || has(self.secretRef) == (self.mode == 'Secrets')
                     - message: commonName and keyType apply only in mode CertManager
-                      reason: FieldValueInvalid
                       rule: self.mode in ['CertManager', 'Disabled'] || !has(self.commonName) && !has(self.keyType)
                     - fieldPath: .authorityDays
                       message: authorityDays must be at least three times certificateDays, so that no certificate outlives its CA
-                      reason: FieldValueInvalid
                       rule: self.mode != 'SelfManaged' || self.authorityDays >= 3 * self.certificateDays
                 type: object
                 x-kubernetes-validations:
                 - message: brokerSecretRef is required in TLS mode Secrets and is not allowed in other TLS-enabled modes
-                  reason: FieldValueInvalid
                   rule: self.tls.mode == 'Disabled' || has(self.brokerSecretRef) == (self.tls.mode == 'Secrets')
                 - message: each of superUsers must be one User:name, without semicolons, control characters or spaces around the name
-                  reason: FieldValueInvalid
                   rule: "!has(self.superUsers) || self.superUsers.all(user, user.matches('^User:[^;[:cntrl:]]+$') && !user.matches('^User: | $|, *User:'))"
                 - message: saslMechanisms requires superUsers, or any user could read all metadata
-                  reason: FieldValueInvalid
                   rule: "!(has(self.saslMechanisms) && size(self.saslMechanisms) > 0) || (has(self.superUsers) && size(self.superUsers) > 0)"
                 - message: without TLS, the authorizer would reject the brokers; set saslMechanisms or add User:ANONYMOUS to superUsers
-                  reason: FieldValueInvalid
                   rule: self.tls.mode != 'Disabled' || !((has(self.superUsers) && size(self.superUsers) > 0) || self.allowEveryoneIfNoAclFound) || (has(self.saslMechanisms) && size(self.saslMechanisms) > 0) || (has(self.superUsers) && 'User:ANONYMOUS' in self.superUsers)
                 - message: port and nodeIdBase cannot be changed, because brokers depend on them
                   reason: FieldValueForbidden
@@ -1603,7 +1547,6 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: keys must be an optional DNS prefix and '/', followed by at most 63 letters, digits, '-', '_' or '.' that start and end with a letter or digit
-                      reason: FieldValueInvalid
                       rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                     - message: "annotations must not use keys reserved by the operator or kubectl: dmq.io/* and kubectl.kubernetes.io/*"
                       reason: FieldValueForbidden
@@ -1757,10 +1700,8 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: keys must be an optional DNS prefix and '/', followed by at most 63 letters, digits, '-', '_' or '.' that start and end with a letter or digit
-                      reason: FieldValueInvalid
                       rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                     - message: values must be at most 63 letters, digits, '-', '_' or '.', and start and end with a letter or digit
-                      reason: FieldValueInvalid
                       rule: self.all(key, self[key].matches('^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$'))
                     - message: "labels must not use keys reserved by the operator or Kubernetes: dmq.io/*, apps.kubernetes.io/*, statefulset.kubernetes.io/*, controller-revision-hash and app.kubernetes.io/{name,instance,managed-by,component}"
                       reason: FieldValueForbidden
@@ -1774,10 +1715,8 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: keys must be an optional DNS prefix and '/', followed by at most 63 letters, digits, '-', '_' or '.' that start and end with a letter or digit
-                      reason: FieldValueInvalid
                       rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                     - message: values must be at most 63 letters, digits, '-', '_' or '.', and start and end with a letter or digit
-                      reason: FieldValueInvalid
                       rule: self.all(key, self[key].matches('^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$'))
                   priorityClassName:
                     description: Name of the pods' PriorityClass.
@@ -2007,15 +1946,12 @@ spec:
                 x-kubernetes-validations:
                 - fieldPath: .electionTimeoutMs
                   message: electionTimeoutMs must be at least 3 times heartbeatIntervalMs; a shorter timeout causes spurious elections
-                  reason: FieldValueInvalid
                   rule: self.electionTimeoutMs >= 3 * self.heartbeatIntervalMs
                 - fieldPath: .heartbeatIntervalMs
                   message: heartbeatIntervalMs must be at most 1000, because a member is considered down after 2 s without contact
-                  reason: FieldValueInvalid
                   rule: self.heartbeatIntervalMs <= 1000
                 - fieldPath: .transferTimeoutSeconds
                   message: transferTimeoutSeconds must be at most 10, because a longer leadership transfer request would time out
-                  reason: FieldValueInvalid
                   rule: self.transferTimeoutSeconds <= 10
               recovery:
                 default:
@@ -2061,7 +1997,6 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: keys must be an optional DNS prefix and '/', followed by at most 63 letters, digits, '-', '_' or '.' that start and end with a letter or digit
-                      reason: FieldValueInvalid
                       rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                   raftPort:
                     default: 9093
@@ -2089,15 +2024,12 @@ spec:
                 x-kubernetes-validations:
                 - fieldPath: .raftPort
                   message: restPort and raftPort must differ
-                  reason: FieldValueInvalid
                   rule: self.restPort != self.raftPort
                 - fieldPath: .restPort
                   message: restPort must not be 8090, which is reserved for health checks and metrics
-                  reason: FieldValueInvalid
                   rule: self.restPort != 8090
                 - fieldPath: .raftPort
                   message: raftPort must not be 8090, which is reserved for health checks and metrics
-                  reason: FieldValueInvalid
                   rule: self.raftPort != 8090
                 - fieldPath: .restPort
                   message: restPort cannot be changed, because clients and members depend on it
@@ -2151,11 +2083,9 @@ spec:
                 x-kubernetes-validations:
                 - fieldPath: .size
                   messageExpression: "\"size is '\" + self.size + \"', but must be a quantity, such as 10Gi or 500Mi\""
-                  reason: FieldValueInvalid
                   rule: isQuantity(self.size)
                 - fieldPath: .size
                   messageExpression: "\"size is '\" + self.size + \"', but must be at least 256Mi\""
-                  reason: FieldValueInvalid
                   rule: "!isQuantity(self.size) || quantity(self.size).compareTo(quantity('256Mi')) >= 0"
                 - message: storageClassName cannot be changed, added or removed, because existing volumes cannot move to another class
                   reason: FieldValueForbidden
@@ -2230,15 +2160,12 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .host
                           messageExpression: "\"host is '\" + self.host + \"', but must be a hostname or IP address only; the user, port and database have their own fields\""
-                          reason: FieldValueInvalid
                           rule: self.host.matches('^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$|^[0-9a-fA-F:.]*:[0-9a-fA-F:.]*:[0-9a-fA-F:.]*$')
                         - fieldPath: .databaseTemplate
                           messageExpression: "\"databaseTemplate is '\" + self.databaseTemplate + \"', but must contain {id}, because each node needs its own database\""
-                          reason: FieldValueInvalid
                           rule: self.databaseTemplate.contains('{id}')
                         - fieldPath: .databaseTemplate
                           messageExpression: "\"databaseTemplate is '\" + self.databaseTemplate + \"', but must contain only letters, digits, '_', '-' and the placeholders {id}, {name} and {namespace}\""
-                          reason: FieldValueInvalid
                           rule: self.databaseTemplate.matches('^([A-Za-z0-9_-]|[{](id|name|namespace)[}])+$')
                         - fieldPath: .caSecretRef
                           message: caSecretRef is required when sslMode is verify-ca or verify-full
@@ -2292,11 +2219,9 @@ spec:
                             x-kubernetes-validations:
                             - fieldPath: .size
                               messageExpression: "\"size is '\" + self.size + \"', but must be a quantity, such as 10Gi or 500Mi\""
-                              reason: FieldValueInvalid
                               rule: isQuantity(self.size)
                             - fieldPath: .size
                               messageExpression: "\"size is '\" + self.size + \"', but must be at least 256Mi\""
-                              reason: FieldValueInvalid
                               rule: "!isQuantity(self.size) || quantity(self.size).compareTo(quantity('256Mi')) >= 0"
                             - message: storageClassName cannot be changed, added or removed, because existing volumes cannot move to another class
                               reason: FieldValueForbidden
@@ -2305,12 +2230,10 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .image
                           messageExpression: "\"image is '\" + self.image + \"', but must be an image name with a tag or digest, such as postgres:17, so that the version does not change unexpectedly\""
-                          reason: FieldValueInvalid
                           rule: "!has(self.image) || self.image.matches('^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?(:[0-9]+)?(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?(@sha256:[a-f0-9]{64})?$') && self.image.matches('(:[^/]+|@.+)$')"
                     type: object
                     x-kubernetes-validations:
                     - message: "postgres must set exactly one of sidecar or external: use `sidecar: {}` to run PostgreSQL in each pod"
-                      reason: FieldValueInvalid
                       rule: has(self.sidecar) != has(self.external)
                     - message: the store type cannot be changed, because the pods' volumes depend on it
                       reason: FieldValueForbidden
@@ -2338,11 +2261,9 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .size
                           messageExpression: "\"size is '\" + self.size + \"', but must be a quantity, such as 10Gi or 500Mi\""
-                          reason: FieldValueInvalid
                           rule: isQuantity(self.size)
                         - fieldPath: .size
                           messageExpression: "\"size is '\" + self.size + \"', but must be at least 256Mi\""
-                          reason: FieldValueInvalid
                           rule: "!isQuantity(self.size) || quantity(self.size).compareTo(quantity('256Mi')) >= 0"
                         - message: storageClassName cannot be changed, added or removed, because existing volumes cannot move to another class
                           reason: FieldValueForbidden
@@ -2351,7 +2272,6 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: "store must set exactly one of postgres or sqlite: use `sqlite: {}` or `postgres: {sidecar: {}}`, or omit store to get a PostgreSQL sidecar"
-                  reason: FieldValueInvalid
                   rule: has(self.postgres) != has(self.sqlite)
                 - message: the store type cannot be changed, because the pods' volumes depend on it
                   reason: FieldValueForbidden
@@ -2456,17 +2376,13 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: issuerRef is required in mode CertManager and is not allowed in other TLS-enabled modes
-                      reason: FieldValueInvalid
                       rule: self.mode == 'Disabled' || has(self.issuerRef) == (self.mode == 'CertManager')
                     - message: secretRef is required in mode Secrets and is not allowed in other TLS-enabled modes
-                      reason: FieldValueInvalid
                       rule: self.mode == 'Disabled' || has(self.secretRef) == (self.mode == 'Secrets')
                     - message: commonName and keyType apply only in mode CertManager
-                      reason: FieldValueInvalid
                       rule: self.mode in ['CertManager', 'Disabled'] || !has(self.commonName) && !has(self.keyType)
                     - fieldPath: .authorityDays
                       message: authorityDays must be at least three times certificateDays, so that no certificate outlives its CA
-                      reason: FieldValueInvalid
                       rule: self.mode != 'SelfManaged' || self.authorityDays >= 3 * self.certificateDays
                   peers:
                     description: TLS between nodes. Defaults to `SelfManaged`, except that a quorum already running without TLS is left as it is.
@@ -2541,17 +2457,13 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: issuerRef is required in mode CertManager and is not allowed in other TLS-enabled modes
-                      reason: FieldValueInvalid
                       rule: self.mode == 'Disabled' || has(self.issuerRef) == (self.mode == 'CertManager')
                     - message: secretRef is required in mode Secrets and is not allowed in other TLS-enabled modes
-                      reason: FieldValueInvalid
                       rule: self.mode == 'Disabled' || has(self.secretRef) == (self.mode == 'Secrets')
                     - message: commonName and keyType apply only in mode CertManager
-                      reason: FieldValueInvalid
                       rule: self.mode in ['CertManager', 'Disabled'] || !has(self.commonName) && !has(self.keyType)
                     - fieldPath: .authorityDays
                       message: authorityDays must be at least three times certificateDays, so that no certificate outlives its CA
-                      reason: FieldValueInvalid
                       rule: self.mode != 'SelfManaged' || self.authorityDays >= 3 * self.certificateDays
                 type: object
               updateStrategy:
@@ -2591,7 +2503,6 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .schedule
                       messageExpression: "\"schedule is '\" + self.schedule + \"', but must be a five-field cron expression (minute, hour, day of month, month, day of week), such as 0 3 * * SUN\""
-                      reason: FieldValueInvalid
                       rule: self.schedule.matches('^([*](/[1-9][0-9]?)?|[0-5]?[0-9](-[0-5]?[0-9](/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|[0-5]?[0-9](-[0-5]?[0-9](/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(/[1-9][0-9]?)?)?))*$')
                   minReadySeconds:
                     default: 5
@@ -2622,7 +2533,6 @@ spec:
                 x-kubernetes-validations:
                 - fieldPath: .progressDeadlineSeconds
                   message: progressDeadlineSeconds must be greater than minReadySeconds
-                  reason: FieldValueInvalid
                   rule: self.progressDeadlineSeconds > self.minReadySeconds
               version:
                 description: "DMQ Metadata version to run, as major.minor.patch. Defaults to the operator's version. You can upgrade by one minor version at a time or to the next major's .0 release (0.7 to 0.8 or 1.0), and downgrade only until the feature level is raised. The annotation dmq.io/allow-unsafe-upgrade: \"true\" lifts these restrictions."
@@ -2633,11 +2543,9 @@ spec:
             x-kubernetes-validations:
             - fieldPath: .replicas
               message: replicas must be 1, 3, 5 or 7; an even number of voters adds no fault tolerance
-              reason: FieldValueInvalid
               rule: self.replicas in [1, 3, 5, 7]
             - fieldPath: .clusterId
               messageExpression: "\"clusterId is '\" + self.clusterId + \"', but must be 1 to 64 letters, digits, underscores or hyphens, and may end in ==\""
-              reason: FieldValueInvalid
               rule: "!has(self.clusterId) || self.clusterId.matches('^[A-Za-z0-9_-]+={0,2}$')"
             - message: clusterId cannot be changed, added or removed, because it is stored on brokers and volumes
               reason: FieldValueForbidden
@@ -2647,11 +2555,9 @@ spec:
               rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)
             - fieldPath: .version
               messageExpression: "\"version is '\" + self.version + \"', but must be major.minor.patch without a leading v, such as 0.1.0\""
-              reason: FieldValueInvalid
               rule: "!has(self.version) || self.version.matches('^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)(-[0-9A-Za-z-]+([.][0-9A-Za-z-]+)*)?$')"
             - fieldPath: .clusterDomain
               messageExpression: "\"clusterDomain is '\" + self.clusterDomain + \"', but must be a DNS domain without a leading or trailing dot, such as cluster.local\""
-              reason: FieldValueInvalid
               rule: "!has(self.clusterDomain) || self.clusterDomain.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
             - message: clusterDomain cannot be changed, added or removed, because it is part of the peer addresses
               reason: FieldValueForbidden
@@ -2660,16 +2566,12 @@ spec:
               reason: FieldValueForbidden
               rule: has(self.kafka) || !has(oldSelf.kafka)
             - message: kafka.port must differ from restPort, raftPort and the reserved ports 8090 to 8093
-              reason: FieldValueInvalid
               rule: "!has(self.kafka) || !(self.kafka.port in [self.service.restPort, self.service.raftPort, 8090, 8091, 8092, 8093])"
             - message: kafka.tls.mode must not be Disabled while auth is required, because the listener would bypass authentication
-              reason: FieldValueInvalid
               rule: "!has(self.kafka) || self.kafka.tls.mode != 'Disabled' || !(has(self.auth) && self.auth.required)"
             - message: "the SASL mechanism PLAIN requires auth with required: true"
-              reason: FieldValueInvalid
               rule: "!has(self.kafka) || !has(self.kafka.saslMechanisms) || !('PLAIN' in self.kafka.saslMechanisms) || (has(self.auth) && self.auth.required)"
             - message: kafka.clients requires networkPolicy.enabled
-              reason: FieldValueInvalid
               rule: "!has(self.kafka) || self.networkPolicy.enabled || !(has(self.kafka.clients) && size(self.kafka.clients) > 0)"
           status:
             default: {}

@@ -101,19 +101,15 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .account
                       messageExpression: "\"account is '\" + self.account + \"', but must contain only lowercase letters and digits\""
-                      reason: FieldValueInvalid
                       rule: self.account.matches('^[a-z0-9]+$')
                     - fieldPath: .container
                       messageExpression: "\"container is '\" + self.container + \"', but must contain only lowercase letters, digits, '.', '_' and '-', and start and end with a letter or digit\""
-                      reason: FieldValueInvalid
                       rule: self.container.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                     - fieldPath: .prefix
                       messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                      reason: FieldValueInvalid
                       rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                     - fieldPath: .endpoint
                       messageExpression: "\"endpoint is '\" + self.endpoint + \"', but must be an http:// or https:// URL without the container, such as https://shop.blob.core.usgovcloudapi.net\""
-                      reason: FieldValueInvalid
                       rule: "!has(self.endpoint) || self.endpoint.matches('^https?://[A-Za-z0-9][A-Za-z0-9.-]*(:[0-9]{1,5})?(/[a-z0-9]+)?$')"
                   claim:
                     description: A PersistentVolumeClaim.
@@ -134,11 +130,9 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .name
                       messageExpression: "\"name is '\" + self.name + \"', but must contain only lowercase letters, digits, '.' and '-', and start and end with a letter or digit\""
-                      reason: FieldValueInvalid
                       rule: self.name.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
                     - fieldPath: .prefix
                       messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                      reason: FieldValueInvalid
                       rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                   gcs:
                     description: Google Cloud Storage.
@@ -171,11 +165,9 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .bucket
                       messageExpression: "\"bucket is '\" + self.bucket + \"', but must contain only lowercase letters, digits, '.', '_' and '-', and start and end with a letter or digit\""
-                      reason: FieldValueInvalid
                       rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                     - fieldPath: .prefix
                       messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                      reason: FieldValueInvalid
                       rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                   s3:
                     description: Amazon S3 or an S3-compatible object store.
@@ -231,35 +223,28 @@ spec:
                         x-kubernetes-validations:
                         - fieldPath: .roleArn
                           messageExpression: "\"roleArn is '\" + self.roleArn + \"', but must be the ARN of a role, such as arn:aws:iam::111122223333:role/dmq-backups\""
-                          reason: FieldValueInvalid
                           rule: self.roleArn.matches('^arn:[^ ]+:role/[^ ]+$')
                     required:
                     - bucket
                     type: object
                     x-kubernetes-validations:
                     - message: s3 must set exactly one of credentialsSecretRef or webIdentity
-                      reason: FieldValueInvalid
                       rule: has(self.credentialsSecretRef) != has(self.webIdentity)
                     - fieldPath: .bucket
                       messageExpression: "\"bucket is '\" + self.bucket + \"', but must contain only lowercase letters, digits, '.', '_' and '-', and start and end with a letter or digit\""
-                      reason: FieldValueInvalid
                       rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                     - fieldPath: .prefix
                       messageExpression: "\"prefix is '\" + self.prefix + \"', but must be a relative path whose segments contain only letters, digits, '.', '_' and '-' and do not start with a dot\""
-                      reason: FieldValueInvalid
                       rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                     - fieldPath: .region
                       messageExpression: "\"region is '\" + self.region + \"', but must contain only lowercase letters, digits and hyphens, such as eu-central-1\""
-                      reason: FieldValueInvalid
                       rule: "!has(self.region) || self.region.matches('^[a-z0-9-]+$')"
                     - fieldPath: .endpoint
                       messageExpression: "\"endpoint is '\" + self.endpoint + \"', but must be an http:// or https:// URL with only a host and an optional port, such as https://minio.storage:9000\""
-                      reason: FieldValueInvalid
                       rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
                 type: object
                 x-kubernetes-validations:
                 - message: destination must set exactly one of s3, gcs, azure or claim
-                  reason: FieldValueInvalid
                   rule: "[has(self.s3), has(self.gcs), has(self.azure), has(self.claim)].exists_one(given, given)"
             required:
             - clusterName
