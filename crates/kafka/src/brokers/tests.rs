@@ -67,8 +67,9 @@ impl Controller {
     /// Starts brokers 1 and 2, with a topic whose partitions all have these replicas.
     fn with_topic(partitions: usize, replicas: &[u32]) -> Self {
         let mut controller = Self::new();
-        controller.start_broker(1);
-        controller.start_broker(2);
+        for id in 1..=replicas.iter().copied().fold(2, u32::max) {
+            controller.start_broker(id);
+        }
         let replicas: Vec<_> = replicas.iter().copied().map(BrokerId).collect();
         let create = CreateTopic {
             topic_id: TOPIC,
@@ -312,7 +313,7 @@ fn broker_that_leads_nothing_shuts_down_without_waiting() {
 
 #[test]
 fn quarantined_broker_shuts_down_without_waiting_unless_it_still_leads() {
-    for (replicas, is_fenced_now) in [(&[1, 2][..], true), (&[1], false)] {
+    for (replicas, is_fenced_now) in [(&[1, 2, 3][..], true), (&[1], false)] {
         let mut controller = Controller::with_topic(1, replicas);
         controller
             .run(SetQuarantine::manual(BrokerId(1), ""))
