@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::quarantine::QuarantineStage;
 use dmq_harness::kafka::{Broker, Distribution};
-use dmq_harness::local::Rest;
+use dmq_harness::local::{QuorumOptions, Rest};
 use serde_json::json;
 
 use super::{
@@ -93,10 +93,21 @@ impl Drop for BusyCpus {
     }
 }
 
-/// Runs for `DMQ_STRESS_MINUTES`, but always long enough to apply each stress once.
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn healthy_broker_is_never_quarantined() -> anyhow::Result<()> {
+    Box::pin(run(with_connection())).await
+}
+
+/// Nothing then shows that a broker with a stalled metadata fetch still replicates.
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn healthy_broker_is_not_quarantined_without_a_connection() -> anyhow::Result<()> {
+    Box::pin(run(QuorumOptions::default())).await
+}
+
+/// Runs for `DMQ_STRESS_MINUTES`, but always long enough to apply each stress once.
+async fn run(options: QuorumOptions) -> anyhow::Result<()> {
     let minutes = std::env::var(MINUTES).map_or(Ok(30), |text| text.trim().parse::<u64>());
     let minutes = minutes.with_context(|| format!("{MINUTES} must be a whole number"))?;
     let steps = async |cluster: &mut Cluster| {
@@ -109,7 +120,7 @@ async fn healthy_broker_is_never_quarantined() -> anyhow::Result<()> {
         Box::pin(detector_still_acts(cluster)).await?;
         Box::pin(faults::finish_load(cluster)).await
     };
-    Box::pin(run_with_verdicts(with_connection(), steps)).await
+    Box::pin(run_with_verdicts(options, steps)).await
 }
 
 /// Adds a fourth broker, so that partitions with three replicas can move.

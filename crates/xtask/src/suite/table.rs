@@ -205,7 +205,7 @@ pub(super) const SUITES: [Suite; 25] = [
         needs: &[Need::Server, Need::Memory, Need::Kafka, Need::Openssl],
         long: Form {
             needs: &[Need::KafkaTests, Need::Release(Release::NEWEST)],
-            ..Form::whole(5400)
+            ..Form::whole(7400)
         },
         short: Some(Form {
             arguments: &[
