@@ -38,6 +38,9 @@ async fn web_ui_names_a_sick_broker_with_the_reason_and_the_next_step() -> anyho
         found(FindingKind::BrokerOnProbation, 103)
     ]);
     respond::<BrokerHealth>(&browser, "/broker-health", health).await?;
+    // The page reloads after a write. With Kafka brokers, the no-op entries provide one.
+    let topic = json!({"topicName": "more", "assignments": [[102]]});
+    quorum.post("/topics", &topic).await?;
     navigate(&browser, "view=brokers&sort=id").await?;
     let states = ["appears sick", "slow", "on probation"];
     browser
