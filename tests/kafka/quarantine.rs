@@ -109,8 +109,38 @@ async fn second_failure_ends_the_quarantine() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
+async fn controlled_shutdown_waits_for_a_recovered_broker() -> anyhow::Result<()> {
+    let steps = async |cluster: &mut Cluster| {
+        let create = "topics create pair --replica-assignment 0:1 -c min.insync.replicas=1";
+        dmqctl(cluster, 0, create).await?;
+        cluster.in_sync("pair").await?;
+        cluster.run(&["produce", "pair", "a"]).await?;
+        warm_up(cluster).await?;
+        cluster.step("pausing broker 1");
+        cluster.brokers[1].pause()?;
+        reach(cluster, 1, QuarantineStage::Quarantined).await?;
+        cluster.step("resuming broker 1, and stopping broker 0");
+        cluster.brokers[1].resume()?;
+        cluster.brokers[0].stop().await?;
+        let pair = cluster.partitions("pair").await?;
+        ensure!(pair[0].leader == Some(1), "no successor: {pair:?}");
+        cluster.run(&["produce", "pair", "b"]).await?;
+        cluster.expect_values("pair", "a b").await?;
+        print_stall(cluster, "a pause and a controlled shutdown").await?;
+        cluster.brokers[0].start()?;
+        cluster.brokers[0].wait_until_ready().await?;
+        dmqctl(cluster, 0, "brokers release 1").await.map(drop)
+    };
+    let name = "controlled_shutdown_waits_for_a_recovered_broker";
+    Box::pin(run(name, QuorumOptions::default(), steps)).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn manual_quarantine_ends_an_outage_after_the_isrs_shrank() -> anyhow::Result<()> {
     let steps = async |cluster: &mut Cluster| {
+        // The minimum ISR is 2, so this partition needs both replicas.
+        cluster.create("strict", "2:1").await?;
         inject(cluster, 1, BrokerFault::CutOff).await?;
         let is_alone = async |it: &mut Cluster| {
             let partitions = it.partitions(LOAD).await?;
@@ -138,7 +168,11 @@ async fn manual_quarantine_ends_an_outage_after_the_isrs_shrank() -> anyhow::Res
         let kept = reach(cluster, 1, QuarantineStage::Quarantined).await?;
         ensure!(!kept.is_automatic && kept.reason == "cabling", "{kept:?}");
         expect_sidelined(cluster, 1).await?;
+        let blocked = "reject writes with acks=all until it is released and in sync: 1";
+        let report = dmqctl(cluster, 1, "check").await?;
+        expect(&report, &[blocked, "brokers release 1"])?;
         dmqctl(cluster, 0, "brokers release 1").await?;
+        cluster.run(&["produce", "strict", "a"]).await?;
         expect_no_decision(cluster)
     };
     let options = QuorumOptions::default().with("kafka.quarantine", "report");
@@ -185,19 +219,30 @@ async fn repeated_pauses_back_off() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
-async fn slow_disk_is_not_acted_on() -> anyhow::Result<()> {
+async fn slow_disk_is_reported_but_not_acted_on() -> anyhow::Result<()> {
     let steps = async |cluster: &mut Cluster| {
+        cluster
+            .create("wide", &["0:2:1,2:0:1"; 20].join(","))
+            .await?;
         let fault = BrokerFault::Disk(DiskFault::Slow(Duration::from_millis(300)));
         inject(cluster, 1, fault).await?;
         tokio::time::sleep(3 * WARM_UP).await;
         expect_no_decision(cluster)?;
         let stall = print_stall(cluster, "a slow disk").await?;
         ensure!(stall >= 300, "the disk is not slow");
+        cluster.step("writing to so many partitions that broker 1 lags by seconds");
+        let patient = "request.timeout.ms=30000";
+        cluster.run(&["load-start", "wide", patient]).await?;
+        await_finding(cluster, "broker 1 is slow").await?;
+        print_stall(cluster, "a slow disk with 40 partitions").await?;
         cluster.brokers[1].heal()?;
+        cluster.run(&["load-finish"]).await?;
+        cluster.run(&["load-select", LOAD]).await?;
         faults::progress(cluster).await?;
         expect_no_decision(cluster)
     };
-    Box::pin(run("slow_disk_is_not_acted_on", with_connection(), steps)).await
+    let name = "slow_disk_is_reported_but_not_acted_on";
+    Box::pin(run(name, with_connection(), steps)).await
 }
 
 /// Returns the options of a quorum that may ask the brokers for their log ends.

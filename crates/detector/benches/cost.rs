@@ -70,6 +70,7 @@ fn measure(name: &str, mut image: Image, load: Load, mode: Mode) {
             mode,
             session_timeout: Duration::from_secs(9),
             is_frozen: false,
+            is_shutdown_delayed: false,
             fetched: &fetched,
             readings: &readings,
         });

@@ -49,6 +49,8 @@ pub struct Observations<'a> {
     pub session_timeout: Duration,
     /// Whether a hold has frozen partition leadership.
     pub is_frozen: bool,
+    /// Whether a broker's controlled shutdown is waiting for a quarantined one to rejoin an ISR.
+    pub is_shutdown_delayed: bool,
     /// The offset of each broker's last metadata fetch in this term, or 0 if it has only sent
     /// heartbeats. Lacks the brokers that are held or are loading a snapshot.
     pub fetched: &'a BTreeMap<BrokerId, u64>,

@@ -29,6 +29,9 @@ pub struct Heartbeat {
     /// Whether the broker is asking for a controlled shutdown. Requires a feature level that
     /// supports `SHUT_DOWN_BROKER`.
     pub want_shut_down: bool,
+    /// Whether that shutdown [awaits a replica](crate::quarantine::awaits_replica). It then starts
+    /// up to one session timeout later.
+    pub awaits_replica: bool,
 }
 
 /// The response to a heartbeat.
@@ -60,6 +63,8 @@ struct LastSeen {
     read: Option<LogIndex>,
     /// The time of the first heartbeat during the current controlled shutdown.
     shutdown_at: Option<u64>,
+    /// Until when the shutdown that it has asked for may wait for a replica.
+    delayed_until: Option<u64>,
     /// The state that the broker asked for, or `None` if this controller has not had a heartbeat
     /// yet.
     intent: Option<Intent>,
@@ -127,6 +132,7 @@ impl Sessions {
                 at: now,
                 read: Some(LogIndex(0)),
                 shutdown_at: None,
+                delayed_until: None,
                 intent: None,
                 has_crashed: false,
                 redial_until: None,
@@ -200,6 +206,11 @@ impl Sessions {
         starting.map(|(id, _)| *id).collect()
     }
 
+    /// Whether a controlled shutdown is waiting for a replica to rejoin an ISR.
+    pub fn is_shutdown_delayed(&self, now: u64) -> bool {
+        (self.last_seen.values()).any(|it| it.delayed_until > Some(now))
+    }
+
     fn has_ended(&self, now: u64, last_seen: &LastSeen) -> bool {
         let has_timed_out = now.saturating_sub(last_seen.at) >= self.timeout
             && last_seen.redial_until.is_none_or(|until| now >= until);
@@ -218,15 +229,21 @@ impl Sessions {
         heartbeat: &Heartbeat,
     ) -> Result<HeartbeatReply, Rejection> {
         let broker = find(brokers, heartbeat)?;
-        let began = self
-            .last_seen
-            .get(&broker.id)
-            .and_then(|last_seen| last_seen.shutdown_at);
+        let previous = self.last_seen.get(&broker.id);
+        let began = previous.and_then(|it| it.shutdown_at);
+        let deadline = previous.and_then(|it| it.delayed_until);
+        let delayed_until = (heartbeat.awaits_replica && broker.is_running())
+            .then(|| deadline.unwrap_or(now + self.timeout));
+        let heartbeat = &Heartbeat {
+            want_shut_down: heartbeat.want_shut_down && delayed_until <= Some(now),
+            ..*heartbeat
+        };
         let last_seen = LastSeen {
             epoch: broker.epoch,
             at: now,
             read: heartbeat.metadata_index,
             shutdown_at: broker.shutdown_index.map(|_| began.unwrap_or(now)),
+            delayed_until,
             intent: Some(heartbeat.intent()),
             has_crashed: false,
             redial_until: None,

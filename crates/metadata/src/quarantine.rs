@@ -16,6 +16,7 @@ use crate::ids::{BrokerId, WallTime};
 use crate::image::Image;
 use crate::longest_log::candidates;
 use crate::partition::{Partition, PartitionKey};
+use crate::restart::StopImpact;
 use crate::wire::{wire_choice, wire_struct};
 
 pub const REASON_BYTES_MAX: usize = 512;
@@ -138,9 +139,20 @@ pub fn assess(image: &Image, broker: BrokerId) -> Assessment {
     assessment
 }
 
-/// Whether another failure has made the broker necessary, so that an automatic quarantine must end.
-pub fn is_needed(image: &Image, broker: BrokerId) -> bool {
-    image.is_running(broker) && !assess(image, broker).needed.is_empty()
+/// Whether `stopping` is needed for a minimum ISR that a broker in automatic quarantine, or on
+/// probation, has yet to rejoin. Its shutdown would then stop writes because of that quarantine.
+pub fn awaits_replica(image: &Image, stopping: BrokerId) -> bool {
+    let mut absent = image.quarantines().filter(|(id, it)| {
+        it.origin == Origin::Automatic && *id != stopping && image.is_running(*id)
+    });
+    absent.any(|(id, _)| {
+        image.partitions_on(id, None).any(|row| {
+            let minimum = image.min_insync_replicas(row.topic_id);
+            row.stop_impact(stopping, minimum) == StopImpact::Premature
+                && row.is_missing_from_isr(id)
+                && !is_offline(image, row, id)
+        })
+    })
 }
 
 /// Whether the partition can never spare a replica, so that quarantines leave its ISR alone.

@@ -80,6 +80,8 @@ pub struct Status {
     /// The brokers that send heartbeats but are not ready yet, for example because they are
     /// recovering their logs. Empty unless this member is the controller.
     pub starting_brokers: Vec<BrokerId>,
+    /// Whether a broker's controlled shutdown is waiting for a quarantined one to rejoin an ISR.
+    pub is_shutdown_delayed: bool,
     /// The number of pending requests.
     pub waiting: usize,
     pub counters: Counters,
@@ -121,6 +123,7 @@ impl Status {
             fence_reasons: FenceReasons::default(),
             is_leadership_frozen: false,
             starting_brokers: Vec::new(),
+            is_shutdown_delayed: false,
             waiting: 0,
             counters: Counters::default(),
         }

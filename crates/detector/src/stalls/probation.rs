@@ -9,6 +9,8 @@ use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Brokers, Command, Image, SetQu
 use super::{Evidence, Mode, Observations};
 
 const BACKOFF_MAX: Duration = Duration::from_mins(16);
+/// The longest backoff while a partition has only one in-sync replica without the broker.
+const EXPOSED_BACKOFF_MAX: Duration = Duration::from_mins(1);
 /// How long after its release a broker's next failure still counts as a repeat.
 const REMEMBERED_FOR: Duration = Duration::from_hours(1);
 
@@ -158,11 +160,17 @@ impl Probation {
             case.spared_at = now;
         }
         // Followers need a moment to join a leader that was elected from the eligible replicas.
-        let is_needed = !assessment.needed.is_empty() || scan.at >= case.spared_at + timeout * 2;
-        // A backoff must not leave a partition one failure away from going offline.
-        let is_awaited =
-            has_rival || scan.smallest_isr == Some(1) || !assessment.blocked.is_empty();
-        let wait = if is_awaited { timeout } else { backoff };
+        let is_needed = !assessment.needed.is_empty()
+            || scan.at >= case.spared_at + timeout * 2
+            || (seen.is_shutdown_delayed && is_well);
+        let wait = if has_rival || !assessment.blocked.is_empty() {
+            timeout
+        } else if scan.smallest_isr == Some(1) {
+            // Until then, a partition is one crash away from going offline.
+            (backoff / 5).min(EXPOSED_BACKOFF_MAX).max(timeout)
+        } else {
+            backoff
+        };
         (is_needed || well_for >= wait).then(|| enter(Some(Stage::Probation)))
     }
 }

@@ -317,11 +317,26 @@ fn repeated_failures_back_off_until_they_are_forgotten() {
 }
 
 #[test]
-fn backoff_is_skipped_while_a_partition_has_one_copy() {
+fn backoff_is_shorter_while_a_partition_has_one_copy() {
     let mut cluster = with_quarantine(2);
-    cluster.run(10);
+    for backoff in [3, 6, 12, 24, 48, 60, 60] {
+        cluster.run(10);
+        cluster.set(1, &[]);
+        cluster.run(backoff - 1);
+        cluster.expect(1, PROBATION, 2);
+        cluster.run(10);
+        cluster.set(1, PAUSED);
+        cluster.expect(1, QUARANTINED, 4);
+    }
+}
+
+#[test]
+fn delayed_shutdown_ends_the_quarantine_once_the_broker_is_well() {
+    let mut cluster = with_quarantine(3);
+    cluster.is_shutdown_delayed = true;
+    cluster.run(5);
     cluster.set(1, &[]);
-    cluster.expect(1, PROBATION, 4);
+    cluster.expect(1, PROBATION, 1);
 }
 
 #[test]

@@ -4,6 +4,7 @@ use dmq_metadata::kafka::DIRECTORIES_MAX;
 use dmq_metadata::liveness::Heartbeat;
 use dmq_metadata::{
     Broker, BrokerId, Command, CordonDirectories, DirectoryId, FailDirectories, Image, LogIndex,
+    quarantine,
 };
 use kafka_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 
@@ -32,15 +33,17 @@ pub fn plan(
     // An offset beyond our log belongs to another history.
     let offset = u64::try_from(request.current_metadata_offset);
     let is_known = offset.is_ok_and(|offset| offset < image.kafka_offset());
+    let stopping = broker.filter(|it| request.want_shut_down && it.is_running());
+    let awaits_replica = stopping.is_some_and(|it| quarantine::awaits_replica(image, it.id));
     // With no leadership to move, there is nothing for the other brokers to catch up with.
-    let can_stop_now =
-        request.want_shut_down && broker.is_some_and(|it| it.is_running() && !leads(image, it));
+    let can_stop_now = !awaits_replica && stopping.is_some_and(|it| !leads(image, it));
     let heartbeat = Heartbeat {
         broker_id: BrokerId(broker_id),
         epoch: Some(epoch),
         metadata_index: Some(if is_known { read } else { LogIndex(0) }),
         want_fence: request.want_fence || can_stop_now,
         want_shut_down: request.want_shut_down,
+        awaits_replica,
     };
     let command = broker.and_then(|broker| {
         failed_directories(request, broker).or_else(|| changed_cordons(request, image, broker))

@@ -1,6 +1,7 @@
 //! Tests of the brokers' requests against the real state machine.
 
 use dmq_metadata::kafka::FEATURES;
+use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{
     AlterReassignment, Broker, BrokerId, BrokerSession, Command, CreateTopic, DirectoryId,
     LogIndex, OPERATIONS_MAX, PartitionId, SetQuarantine, TopicConfigs, TopicId, TopicLayout,
@@ -320,6 +321,20 @@ fn quarantined_broker_shuts_down_without_waiting_unless_it_still_leads() {
             .unwrap();
         let request = controller.heartbeat(1).with_want_shut_down(true);
         assert_eq!(controller.step(&request).1.want_fence, is_fenced_now);
+    }
+}
+
+#[test]
+fn follower_that_is_needed_during_an_automatic_quarantine_is_not_fenced_at_once() {
+    let mut controller = Controller::with_topic(1, &[1, 2, 3]);
+    let sick = controller.image.broker(BrokerId(3)).unwrap();
+    let quarantine = SetQuarantine::automatic(sick, Some(Stage::Quarantined), "", 0);
+    controller.run(quarantine).unwrap();
+    for is_stopping in [false, true] {
+        let request = controller.heartbeat(2).with_want_shut_down(is_stopping);
+        let (_, heartbeat) = controller.step(&request);
+        assert_eq!(heartbeat.awaits_replica, is_stopping);
+        assert!(!heartbeat.want_fence);
     }
 }
 

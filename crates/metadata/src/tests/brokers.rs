@@ -39,6 +39,7 @@ fn stopping_broker_is_fenced_once_peers_catch_up_or_on_timeout() {
             metadata_index: Some(LogIndex(index)),
             want_fence: false,
             want_shut_down: id == 1,
+            awaits_replica: false,
         };
         let reply = sessions.heartbeat(now, cluster.image.broker_rows(), &heartbeat);
         reply.unwrap().propose

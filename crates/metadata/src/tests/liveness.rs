@@ -14,6 +14,7 @@ fn beat(id: u32) -> Heartbeat {
         metadata_index: None,
         want_fence: false,
         want_shut_down: false,
+        awaits_replica: false,
     }
 }
 
@@ -195,4 +196,30 @@ fn quarantined_broker_does_not_count_as_one_that_can_take_over() {
     sessions.heartbeat(108, brokers, &beat(3)).unwrap();
     assert_eq!(overdue_ids(&sessions, 109, &cluster), Vec::<u32>::new());
     assert_eq!(overdue_ids(&sessions, 110, &cluster), [1, 2]);
+}
+
+#[test]
+fn shutdown_awaits_a_replica_for_at_most_one_session_timeout() {
+    let cluster = Cluster::with_brokers(2);
+    let brokers = cluster.image.broker_rows();
+    for (last, awaits_replica) in [(100 + TIMEOUT, true), (103, false)] {
+        let mut sessions = Sessions::new(TIMEOUT, 100, brokers);
+        let mut stop = |now, awaits_replica| {
+            let heartbeat = Heartbeat {
+                want_shut_down: true,
+                awaits_replica,
+                ..beat(1)
+            };
+            // This precedes a heartbeat that reports a directory, and must not restart the wait.
+            let renewal = heartbeat.renewal();
+            sessions.heartbeat(now, brokers, &renewal).unwrap();
+            let reply = sessions.heartbeat(now, brokers, &heartbeat).unwrap();
+            (reply.propose, sessions.is_shutdown_delayed(now))
+        };
+        for now in 100..last {
+            assert_eq!(stop(now, true), (None, true));
+        }
+        let started = Command::ShutDownBroker(cluster.session(1));
+        assert_eq!(stop(last, awaits_replica), (Some(started), false));
+    }
 }

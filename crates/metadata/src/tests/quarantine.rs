@@ -15,7 +15,7 @@ use crate::RejectionCode::{
 };
 use crate::kafka::tests::{records, serving};
 use crate::quarantine::Stage::{self, Probation, Quarantined};
-use crate::quarantine::{Assessment, REASON_BYTES_MAX, assess, is_exempt, is_needed, serves};
+use crate::quarantine::{Assessment, REASON_BYTES_MAX, assess, awaits_replica, is_exempt, serves};
 use crate::{
     BrokerId, Command, Election, FeatureLevel, Image, MIN_INSYNC_REPLICAS, Partition,
     SetQuarantine, UnregisterBroker, WallTime, balance, eligibility,
@@ -42,6 +42,10 @@ fn restart(cluster: &mut Cluster, id: u32, is_clean: bool) {
     cluster.fence(id);
     cluster.restart(id, is_clean);
     cluster.unfence(id);
+}
+
+fn is_needed(image: &Image, broker: BrokerId) -> bool {
+    image.is_running(broker) && !assess(image, broker).needed.is_empty()
 }
 
 #[track_caller]
@@ -86,6 +90,33 @@ fn eligible_replica_replaces_a_leader_that_shrank_the_isr_to_itself() {
     assert_eq!(assess(&cluster.image, SICK), Assessment::default());
     cluster.expect(Command::ShutDownBroker(cluster.session(3)));
     assert!(is_needed(&cluster.image, SICK));
+}
+
+#[test]
+fn shutdown_awaits_only_a_replica_that_it_needs_and_that_the_controller_can_release() {
+    let awaiting = |cluster: &Cluster| -> Vec<u32> {
+        let awaits = |id: &u32| awaits_replica(&cluster.image, BrokerId(*id));
+        (1..=4).filter(awaits).collect()
+    };
+    for (replicas, minimum, expected) in [
+        (&[1, 2][..], "1", &[2][..]),
+        (&[1, 2, 3], "2", &[2, 3]),
+        (&[1, 2, 3], "1", &[]),
+        (&[2], "1", &[]),
+    ] {
+        let mut cluster = orders(replicas, minimum);
+        for stage in [Quarantined, Probation] {
+            cluster.expect(automatic(&cluster, 1, stage));
+            assert_eq!(awaiting(&cluster), expected, "{replicas:?}, {stage:?}");
+        }
+        cluster.fence(1);
+        assert_eq!(awaiting(&cluster), [0; 0]);
+        cluster.unfence(1);
+        cluster.set_isr("orders", 0, replicas);
+        assert_eq!(awaiting(&cluster), [0; 0]);
+        cluster.expect(manual());
+        assert_eq!(awaiting(&cluster), [0; 0]);
+    }
 }
 
 #[test]

@@ -115,6 +115,10 @@ impl Driver {
         }
     }
 
+    pub(super) fn is_shutdown_delayed(&self) -> bool {
+        matches!(&self.controller, ControllerState::Active(it) if it.sessions.is_shutdown_delayed())
+    }
+
     /// Returns the commands that the controller proposes on its own. None is returned again while
     /// it is in flight.
     pub(super) fn own_commands(&mut self) -> Vec<Command> {

@@ -111,6 +111,10 @@ impl Sessions {
         self.alive.starting(self.clock, &image.runs)
     }
 
+    pub(super) fn is_shutdown_delayed(&self) -> bool {
+        self.alive.is_shutdown_delayed(self.clock)
+    }
+
     /// Ends a session. Its broker is fenced once no crash has been reported for `window` ticks.
     pub(super) fn crash(&mut self, session: BrokerSession, window: u64) {
         if self.alive.crash(session) {

@@ -50,6 +50,7 @@ impl Driver {
             is_leadership_frozen: self.is_leadership_frozen(),
             fence_reasons: self.fence_reasons(),
             starting_brokers: self.starting_brokers(),
+            is_shutdown_delayed: self.is_shutdown_delayed(),
             waiting: self.waiting(),
             counters: self.out.counters,
         }

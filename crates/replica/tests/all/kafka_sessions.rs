@@ -184,3 +184,17 @@ fn quarantined_broker_delays_no_shutdown_and_can_shut_down() {
     assert_eq!(call(&mut runtime, want_shut_down(1)), (true, true));
     assert!(row(&runtime, 0, 1).is_quarantined());
 }
+
+#[test]
+fn broker_keeps_running_while_its_shutdown_awaits_a_replica() {
+    let mut runtime = serving();
+    let awaiting = Heartbeat {
+        awaits_replica: true,
+        ..want_shut_down(1)
+    };
+    assert_eq!(call(&mut runtime, awaiting), (false, false));
+    assert!(row(&runtime, 0, 1).is_running());
+    assert!(runtime.status(0).is_shutdown_delayed);
+    assert_eq!(call(&mut runtime, want_shut_down(1)), (true, true));
+    assert!(!runtime.status(0).is_shutdown_delayed);
+}

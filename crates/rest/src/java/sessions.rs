@@ -99,6 +99,7 @@ impl Sessions {
             metadata_index: (verdict != Verdict::Ordinary).then_some(LogIndex(0)),
             want_fence: false,
             want_shut_down: false,
+            awaits_replica: false,
         };
         let response = handle.heartbeat(heartbeat).await?;
         if let Verdict::Unfence(sessions) = verdict {

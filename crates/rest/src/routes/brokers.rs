@@ -275,6 +275,7 @@ pub(crate) async fn heartbeat(
         metadata_index: body.current_metadata_index.map(LogIndex),
         want_fence: body.want_fence.unwrap_or(false),
         want_shut_down: body.want_shut_down.unwrap_or(false),
+        awaits_replica: false,
     };
     let answer = handle.heartbeat(heartbeat).await?;
     let body = HeartbeatResponse {
@@ -307,6 +308,7 @@ async fn plain_heartbeat(
         metadata_index: None,
         want_fence: false,
         want_shut_down: false,
+        awaits_replica: false,
     };
     let answer = handle.heartbeat(heartbeat).await?;
     let body = PlainHeartbeatResponse {

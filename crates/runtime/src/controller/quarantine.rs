@@ -49,7 +49,7 @@ impl QuarantineRunner {
             // The clock comes before the fetches, so that a pause here cannot make them look stale.
             let (now, fetched, view) = (uptime(), (self.fetched)(term), self.handle.view());
             let (mode, session_timeout) = (self.mode, self.session_timeout);
-            let is_frozen = self.handle.status().is_leadership_frozen;
+            let status = self.handle.status();
             // A verdict scans the suspect's partitions.
             let step = move || {
                 let decision = detector.step(&Observations {
@@ -57,7 +57,8 @@ impl QuarantineRunner {
                     image: &view.image,
                     mode,
                     session_timeout,
-                    is_frozen,
+                    is_frozen: status.is_leadership_frozen,
+                    is_shutdown_delayed: status.is_shutdown_delayed,
                     fetched: &fetched,
                     readings: &readings.unwrap_or_default(),
                 });

@@ -7,6 +7,7 @@ use std::time::Duration;
 use dmq_detector::stalls::{Mark, Question, Reading};
 use dmq_ids::{DirectoryId, LogIndex, Rng};
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration};
+use dmq_metadata::quarantine::awaits_replica;
 use dmq_metadata::{
     BrokerEpoch, BrokerId, BrokerIncarnation, Command, CreateTopic, Host, Image, IsrMember,
     LeaderEpoch, LeaderRecovery, Partition, PartitionKey, RegisterBroker, TopicConfigs, TopicId,
@@ -106,12 +107,14 @@ impl SimBroker {
 
     pub(super) fn heartbeat(&self, id: BrokerId, image: &Image) -> Option<Heartbeat> {
         let row = image.broker(id).filter(|_| self.health.responds())?;
+        let want_shut_down = self.health == Health::Stopping;
         Some(Heartbeat {
             broker_id: id,
             epoch: Some(row.epoch),
             metadata_index: Some(self.read),
             want_fence: false,
-            want_shut_down: self.health == Health::Stopping,
+            want_shut_down,
+            awaits_replica: want_shut_down && awaits_replica(image, id),
         })
     }
 

@@ -151,6 +151,7 @@ impl World {
                     metadata_index: None,
                     want_fence: false,
                     want_shut_down: false,
+                    awaits_replica: false,
                 };
                 let reply = self.reply_to_client(ticket, ClientResponse::Heartbeat);
                 DriverInput::Heartbeat(heartbeat, reply)

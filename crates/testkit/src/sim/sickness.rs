@@ -300,6 +300,7 @@ impl World {
             mode: Mode::Act,
             session_timeout: SESSION_TIMEOUT,
             is_frozen: process.hold.was_active(),
+            is_shutdown_delayed: status.is_shutdown_delayed,
             fetched: &monitor.fetched,
             readings: &std::mem::take(&mut monitor.readings),
         });

@@ -42,6 +42,7 @@ pub(super) struct Cluster {
     pub(super) detector: StallDetector,
     pub(super) mode: Mode,
     pub(super) is_frozen: bool,
+    pub(super) is_shutdown_delayed: bool,
     pub(super) is_connected: bool,
     pub(super) writes_noops: bool,
     /// The topics that are being written.
@@ -63,6 +64,7 @@ impl Cluster {
             detector: StallDetector::default(),
             mode: Mode::Act,
             is_frozen: false,
+            is_shutdown_delayed: false,
             is_connected: true,
             writes_noops: true,
             busy: BTreeSet::new(),
@@ -250,6 +252,7 @@ impl Cluster {
             mode: self.mode,
             session_timeout: Duration::from_secs(9),
             is_frozen: self.is_frozen,
+            is_shutdown_delayed: self.is_shutdown_delayed,
             fetched: &self.fetched,
             readings: &self.readings,
         });

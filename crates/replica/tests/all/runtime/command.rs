@@ -27,6 +27,7 @@ pub fn heartbeat(broker: u32) -> Heartbeat {
         metadata_index: None,
         want_fence: false,
         want_shut_down: false,
+        awaits_replica: false,
     }
 }
 
