@@ -115,18 +115,16 @@ async fn controlled_shutdown_waits_for_a_recovered_broker() -> anyhow::Result<()
         dmqctl(cluster, 0, create).await?;
         cluster.in_sync("pair").await?;
         cluster.run(&["produce", "pair", "a"]).await?;
-        warm_up(cluster).await?;
-        cluster.step("pausing broker 1");
-        cluster.brokers[1].pause()?;
+        inject(cluster, 1, BrokerFault::Disk(DiskFault::Hung)).await?;
         reach(cluster, 1, QuarantineStage::Quarantined).await?;
-        cluster.step("resuming broker 1, and stopping broker 0");
-        cluster.brokers[1].resume()?;
+        cluster.step("repairing broker 1, and stopping broker 0");
+        cluster.brokers[1].heal()?;
         cluster.brokers[0].stop().await?;
         let pair = cluster.partitions("pair").await?;
         ensure!(pair[0].leader == Some(1), "no successor: {pair:?}");
         cluster.run(&["produce", "pair", "b"]).await?;
         cluster.expect_values("pair", "a b").await?;
-        print_stall(cluster, "a pause and a controlled shutdown").await?;
+        print_stall(cluster, "a hung disk and a controlled shutdown").await?;
         cluster.brokers[0].start()?;
         cluster.brokers[0].wait_until_ready().await?;
         dmqctl(cluster, 0, "brokers release 1").await.map(drop)
@@ -250,17 +248,12 @@ fn with_connection() -> QuorumOptions {
     QuorumOptions::default().with("kafka.sizes.listener", "PLAINTEXT")
 }
 
-/// Runs the steps of the test `name` on the mixed cluster, in a network namespace, and then reads
-/// every record back.
+/// Runs the steps of the test `name` on the mixed cluster, and then reads every record back.
 async fn run(
     name: &str,
     options: QuorumOptions,
     steps: impl AsyncFnOnce(&mut Cluster) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    if std::env::var_os(ISOLATED).is_none() {
-        return run_isolated("--net", &format!("quarantine::{name}"));
-    }
-    enable_loopback()?;
     let under_load = async move |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;
         for broker in &mut cluster.brokers {
@@ -271,14 +264,19 @@ async fn run(
         Box::pin(steps(cluster)).await?;
         faults::finish_load(cluster).await
     };
-    Box::pin(run_with_verdicts(options, under_load)).await
+    Box::pin(run_with_verdicts(name, options, under_load)).await
 }
 
-/// Runs steps on a new cluster, and prints what the controllers made of them.
+/// Runs steps on a new cluster in a network namespace, and prints the controllers' verdicts.
 async fn run_with_verdicts(
+    name: &str,
     options: QuorumOptions,
     steps: impl AsyncFnOnce(&mut Cluster) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
+    if std::env::var_os(ISOLATED).is_none() {
+        return run_isolated("--net", &format!("quarantine::{name}"));
+    }
+    enable_loopback()?;
     let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
     let explained = async move |cluster: &mut Cluster| {
         let result = Box::pin(steps(cluster)).await;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::quarantine::QuarantineStage;
-use dmq_harness::kafka::{Broker, Distribution};
+use dmq_harness::kafka::{Broker, BrokerFault, DiskFault, Distribution};
 use dmq_harness::local::{QuorumOptions, Rest};
 use serde_json::json;
 
@@ -94,20 +94,22 @@ impl Drop for BusyCpus {
 }
 
 #[tokio::test]
-#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+#[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn healthy_broker_is_never_quarantined() -> anyhow::Result<()> {
-    Box::pin(run(with_connection())).await
+    let name = "stress::healthy_broker_is_never_quarantined";
+    Box::pin(run(name, with_connection())).await
 }
 
 /// Nothing then shows that a broker with a stalled metadata fetch still replicates.
 #[tokio::test]
-#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+#[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn healthy_broker_is_not_quarantined_without_a_connection() -> anyhow::Result<()> {
-    Box::pin(run(QuorumOptions::default())).await
+    let name = "stress::healthy_broker_is_not_quarantined_without_a_connection";
+    Box::pin(run(name, QuorumOptions::default())).await
 }
 
 /// Runs for `DMQ_STRESS_MINUTES`, but always long enough to apply each stress once.
-async fn run(options: QuorumOptions) -> anyhow::Result<()> {
+async fn run(name: &str, options: QuorumOptions) -> anyhow::Result<()> {
     let minutes = std::env::var(MINUTES).map_or(Ok(30), |text| text.trim().parse::<u64>());
     let minutes = minutes.with_context(|| format!("{MINUTES} must be a whole number"))?;
     let steps = async |cluster: &mut Cluster| {
@@ -120,7 +122,7 @@ async fn run(options: QuorumOptions) -> anyhow::Result<()> {
         Box::pin(detector_still_acts(cluster)).await?;
         Box::pin(faults::finish_load(cluster)).await
     };
-    Box::pin(run_with_verdicts(options, steps)).await
+    Box::pin(run_with_verdicts(name, options, steps)).await
 }
 
 /// Adds a fourth broker, so that partitions with three replicas can move.
@@ -133,6 +135,7 @@ async fn start(cluster: &mut Cluster) -> anyhow::Result<()> {
         for (key, value) in BROKER_PROPERTIES {
             broker.set(key, value);
         }
+        broker.enable_faults()?;
     }
     cluster.start_brokers().await?;
     for (topic, configs) in TOPICS {
@@ -279,10 +282,10 @@ async fn expect_compaction(cluster: &mut Cluster) -> anyhow::Result<()> {
 async fn detector_still_acts(cluster: &mut Cluster) -> anyhow::Result<()> {
     warm_up(cluster).await?;
     expect_no_decision(cluster)?;
-    cluster.step("pausing broker 1, which must be quarantined");
-    cluster.brokers[1].pause()?;
+    cluster.step("hanging the disk of broker 1, which must be quarantined");
+    cluster.brokers[1].inject(BrokerFault::Disk(DiskFault::Hung))?;
     reach(cluster, 1, QuarantineStage::Quarantined).await?;
-    cluster.brokers[1].resume()?;
+    cluster.brokers[1].heal()?;
     reach(cluster, 1, QuarantineStage::Probation).await?;
     ensure!(
         expect_no_decision(cluster).is_err(),

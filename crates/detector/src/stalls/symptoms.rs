@@ -68,6 +68,7 @@ impl Symptoms {
         traffic: &Traffic<'_>,
         focus: Option<&Focus>,
         isolated: Option<Vec<BrokerId>>,
+        fetch_timeout: Duration,
     ) -> Option<Diagnosis> {
         let (now, timeout, lag) = (seen.now, seen.timeout(), self.fetch_lag(seen));
         let stuck = traffic.stuck(seen, focus);
@@ -89,7 +90,7 @@ impl Symptoms {
             Some((Evidence::StuckLinks { peers }, None))
         } else if let Some(peers) = isolated {
             Some((Evidence::Isolated { peers }, None))
-        } else if self.fetched.is_some() && lag >= timeout {
+        } else if self.fetched.is_some() && lag >= fetch_timeout {
             let obstacle = is_replicating.then_some(Obstacle::StillReplicating);
             Some((Evidence::StuckFetch, obstacle))
         } else if lag >= timeout * 10 {

@@ -52,12 +52,13 @@ fn outages_end_with_a_quarantine_of_their_cause() {
 }
 
 #[test]
-fn stuck_fetch_needs_no_connection_or_traffic() {
-    let mut cluster = Cluster::empty(3, FeatureLevel::MAX);
+fn stuck_fetch_must_last_twice_as_long_without_a_connection() {
+    let mut cluster = Cluster::new(3, 3);
     cluster.is_connected = false;
     cluster.run(10);
     cluster.set(1, PAUSED);
-    cluster.expect(1, QUARANTINED, 4);
+    cluster.run(6);
+    cluster.expect(1, QUARANTINED, 1);
 }
 
 #[test]

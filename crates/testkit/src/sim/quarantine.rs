@@ -12,6 +12,8 @@ use super::params::SECOND;
 
 /// How long a sick broker may block writes in a cluster that has no other trouble.
 const DETECTION_TIME: u64 = 8 * SECOND;
+/// How much longer a stuck fetch must last without a connection to the brokers.
+const STALL_TIMEOUT: u64 = 3 * SECOND;
 /// How long other trouble may delay a quarantine after it has ended.
 const SETTLING_TIME: u64 = 40 * SECOND;
 /// How long the controller may take to notice a change.
@@ -241,8 +243,15 @@ impl Deadlines {
         let settled_at = self.troubled_at.max(self.impaired_at) + SETTLING_TIME;
         let deadline = settled_at.max(broker.sick_since + DETECTION_TIME);
         let deadline = match (broker.health, has_connection) {
-            (Health::HungDisk | Health::Paused | Health::Down, _)
-            | (Health::CutOff | Health::HungDataDisk, true) => deadline,
+            (Health::HungDisk | Health::Paused | Health::Down, false) => deadline + STALL_TIMEOUT,
+            (
+                Health::HungDisk
+                | Health::HungDataDisk
+                | Health::Paused
+                | Health::Down
+                | Health::CutOff,
+                true,
+            ) => deadline,
             // The only evidence is that the ISRs shrink.
             (Health::CutOff, false) => deadline + LAG_MAX + REACTION_TIME,
             _ => return Ok(()),
