@@ -21,6 +21,7 @@ use crate::sized_moves::{dmqctl, expect};
 /// What the controller logs for each finding, and for each automatic decision.
 const FINDING: &str = "a Kafka broker looks sick";
 const DECISION: &str = "changed a broker's quarantine";
+const SHUTDOWN: &str = "started the controlled shutdown";
 
 /// The detector needs this long to trust a new controller or broker, and to find the traffic.
 const WARM_UP: Duration = Duration::from_secs(9);
@@ -110,24 +111,41 @@ async fn second_failure_ends_the_quarantine() -> anyhow::Result<()> {
 #[tokio::test]
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn controlled_shutdown_waits_for_a_recovered_broker() -> anyhow::Result<()> {
-    let steps = async |cluster: &mut Cluster| {
-        let create = "topics create pair --replica-assignment 0:1 -c min.insync.replicas=1";
-        dmqctl(cluster, 0, create).await?;
-        cluster.in_sync("pair").await?;
-        cluster.run(&["produce", "pair", "a"]).await?;
+    let stop_a_peer = async |cluster: &mut Cluster| {
         inject(cluster, 1, BrokerFault::Disk(DiskFault::Hung)).await?;
         reach(cluster, 1, QuarantineStage::Quarantined).await?;
         cluster.step("repairing broker 1, and stopping broker 0");
         cluster.brokers[1].heal()?;
         cluster.brokers[0].stop().await?;
+        print_stall(cluster, "a hung disk and a controlled shutdown").await
+    };
+    let restore = async |cluster: &mut Cluster| {
+        cluster.brokers[0].start()?;
+        cluster.brokers[0].wait_until_ready().await?;
+        dmqctl(cluster, 0, "brokers release 1").await?;
+        cluster.in_sync(LOAD).await
+    };
+    let steps = async |cluster: &mut Cluster| {
+        // The backoff outlasts the wait, so only the shutdown can end this quarantine in time.
+        Box::pin(stop_a_peer(cluster)).await?;
+        let log = verdicts(cluster);
+        let before_shutdown = log
+            .split_once(SHUTDOWN)
+            .context("no shutdown was logged")?
+            .0;
+        ensure!(before_shutdown.contains("PROBATION"), "{log}");
+        Box::pin(restore(cluster)).await?;
+
+        let create = "topics create pair --replica-assignment 0:1 -c min.insync.replicas=1";
+        dmqctl(cluster, 0, create).await?;
+        cluster.in_sync("pair").await?;
+        cluster.run(&["produce", "pair", "a"]).await?;
+        Box::pin(stop_a_peer(cluster)).await?;
         let pair = cluster.partitions("pair").await?;
         ensure!(pair[0].leader == Some(1), "no successor: {pair:?}");
         cluster.run(&["produce", "pair", "b"]).await?;
         cluster.expect_values("pair", "a b").await?;
-        print_stall(cluster, "a hung disk and a controlled shutdown").await?;
-        cluster.brokers[0].start()?;
-        cluster.brokers[0].wait_until_ready().await?;
-        dmqctl(cluster, 0, "brokers release 1").await.map(drop)
+        Box::pin(restore(cluster)).await
     };
     let name = "controlled_shutdown_waits_for_a_recovered_broker";
     Box::pin(run(name, QuorumOptions::default(), steps)).await
@@ -473,7 +491,7 @@ fn verdicts(cluster: &mut Cluster) -> String {
     for node in cluster.quorum.nodes() {
         let (log, marks) = (
             node.log(),
-            [FINDING, DECISION, "SESSION_TIMEOUT", "CRASHED"],
+            [FINDING, DECISION, SHUTDOWN, "SESSION_TIMEOUT", "CRASHED"],
         );
         let found = log
             .lines()

@@ -230,8 +230,10 @@ impl Sessions {
     ) -> Result<HeartbeatReply, Rejection> {
         let broker = find(brokers, heartbeat)?;
         let previous = self.last_seen.get(&broker.id);
-        let began = previous.and_then(|it| it.shutdown_at);
         let deadline = previous.and_then(|it| it.delayed_until);
+        // A replica that did not rejoin may not read the log either, and gets no second timeout.
+        let began = previous.and_then(|it| it.shutdown_at);
+        let began = began.or(deadline.map(|at| at - self.timeout));
         let delayed_until = (heartbeat.awaits_replica && broker.is_running())
             .then(|| deadline.unwrap_or(now + self.timeout));
         let heartbeat = &Heartbeat {

@@ -223,3 +223,21 @@ fn shutdown_awaits_a_replica_for_at_most_one_session_timeout() {
         assert_eq!(stop(last, awaits_replica), (Some(started), false));
     }
 }
+
+#[test]
+fn shutdown_does_not_wait_twice_for_a_broker_that_stays_sick() {
+    let mut cluster = Cluster::with_brokers(2);
+    let mut sessions = Sessions::new(TIMEOUT, 100, cluster.image.broker_rows());
+    let heartbeat = Heartbeat {
+        want_shut_down: true,
+        awaits_replica: true,
+        ..beat(1)
+    };
+    for now in [100, 100 + TIMEOUT, 101 + TIMEOUT] {
+        let reply = sessions.heartbeat(now, cluster.image.broker_rows(), &heartbeat);
+        if let Some(command) = reply.unwrap().propose {
+            cluster.expect(command);
+        }
+    }
+    assert!(cluster.broker(1).fenced);
+}
