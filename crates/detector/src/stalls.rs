@@ -105,8 +105,6 @@ pub struct StallDetector {
     log_end: (u64, Duration),
     /// When the controller last missed steps, or could not commit.
     troubled_at: Option<Duration>,
-    /// When any broker last returned an offset.
-    read_at: Option<Duration>,
     proposed: Option<(Command, Duration)>,
 }
 
@@ -153,9 +151,6 @@ impl StallDetector {
         if self.log_end.0 != seen.image.kafka_offset() {
             self.log_end = (seen.image.kafka_offset(), seen.now);
         }
-        if seen.readings.iter().any(|it| !it.offsets.is_empty()) {
-            self.read_at = Some(seen.now);
-        }
         let previous = self.stepped_at.replace(seen.now);
         if previous.is_some_and(|at| seen.age(at) >= seen.timeout() / 2)
             || seen.age(self.log_end.1) >= seen.timeout() * 2 / 3
@@ -188,9 +183,6 @@ impl StallDetector {
             .filter(|(_, it)| seen.age(it.running_since) < ISR_LAG_MAX)
             .map(|(id, _)| *id)
             .collect();
-        // Without offsets, nothing shows that a broker with a stalled fetch still replicates.
-        let is_connected = seen.is_within(self.read_at, seen.timeout() * 2);
-        let fetch_timeout = seen.timeout() * if is_connected { 1 } else { 2 };
         let (mut traffic, mut diagnoses) = (links.by_broker(seen), BTreeMap::new());
         for (&id, symptoms) in &mut self.brokers {
             let traffic = traffic.remove(&id).unwrap_or_default();
@@ -199,9 +191,7 @@ impl StallDetector {
                 .filter(|peers| !peers.iter().chain([&id]).any(|it| restarted.contains(it)));
             if !seen.image.is_active(id) {
                 symptoms.clear();
-            } else if let Some(diagnosis) =
-                symptoms.diagnose(seen, &traffic, focus, isolated, fetch_timeout)
-            {
+            } else if let Some(diagnosis) = symptoms.diagnose(seen, &traffic, focus, isolated) {
                 diagnoses.insert(id, diagnosis);
                 continue;
             }

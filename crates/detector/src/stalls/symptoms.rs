@@ -68,14 +68,16 @@ impl Symptoms {
         traffic: &Traffic<'_>,
         focus: Option<&Focus>,
         isolated: Option<Vec<BrokerId>>,
-        fetch_timeout: Duration,
     ) -> Option<Diagnosis> {
         let (now, timeout, lag) = (seen.now, seen.timeout(), self.fetch_lag(seen));
         let stuck = traffic.stuck(seen, focus);
         if stuck.is_some() || isolated.is_some() || lag >= timeout / 2 {
             self.troubled_at = Some(now);
         }
-        let is_replicating = seen.is_within(traffic.moved_at(), timeout * DOUBT)
+        // Without a connection or traffic, nothing could show that the broker still replicates.
+        let has_traffic = seen.is_within(traffic.moved_at(), timeout * DOUBT);
+        let fetch_timeout = if has_traffic { timeout } else { timeout * 2 };
+        let is_replicating = has_traffic
             && (self.behind_since).is_some_and(|at| traffic.moved_at() > Some(at + timeout / 2));
         // During a hold, the ISRs cannot show that the broker has recovered.
         let isolated = isolated.filter(|_| !seen.is_frozen);

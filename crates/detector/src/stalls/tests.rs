@@ -52,13 +52,16 @@ fn outages_end_with_a_quarantine_of_their_cause() {
 }
 
 #[test]
-fn stuck_fetch_must_last_twice_as_long_without_a_connection() {
-    let mut cluster = Cluster::new(3, 3);
-    cluster.is_connected = false;
-    cluster.run(10);
-    cluster.set(1, PAUSED);
-    cluster.run(6);
-    cluster.expect(1, QUARANTINED, 1);
+fn stuck_fetch_must_last_twice_as_long_without_a_connection_or_traffic() {
+    for is_connected in [false, true] {
+        let mut cluster = Cluster::new(3, 3);
+        cluster.is_connected = is_connected;
+        cluster.busy.retain(|_| !is_connected);
+        cluster.run(10);
+        cluster.set(1, PAUSED);
+        cluster.run(6);
+        cluster.expect(1, QUARANTINED, 1);
+    }
 }
 
 #[test]
