@@ -94,8 +94,10 @@ pub fn quarantine_events(last: Option<&Status>, health: &BrokerHealth) -> Vec<Ev
             _ => return None,
         };
         let text = tidy(&finding.message);
+        // The rest has counts and advice, which change within a stage.
+        let head = text.split(';').next()?;
         let is_new =
-            now.message.contains(&text) && before.is_none_or(|it| !it.message.contains(&text));
+            now.message.contains(head) && before.is_none_or(|it| !it.message.contains(head));
         is_new.then(|| EventNote::warning(Reason::from(reason), &text))
     };
     let findings = health.problems.iter().chain(&health.warnings);
@@ -140,7 +142,9 @@ mod tests {
             let events = quarantine_events(Some(&before), &health);
             assert_eq!(events.len(), 1);
             assert_eq!(events[0].reason.as_str(), format!("{kind:?}"));
-            assert!(quarantine_events(Some(&stored(&health)), &health).is_empty());
+            let before = stored(&health);
+            health.problems[0].message += "; partitions that still depend on it: 2";
+            assert!(quarantine_events(Some(&before), &health).is_empty());
         }
     }
 
