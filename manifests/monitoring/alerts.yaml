@@ -109,7 +109,7 @@ groups:
           runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokerquarantined
       - alert: DmqBrokerSick
         expr: |
-          max without (evidence, obstacle) (dmq_kafka_broker_sick{job=~"dmq-metadata.*",evidence!="slow"}) == 1
+          max without (evidence, obstacle) (dmq_kafka_broker_sick{job=~"dmq-metadata.*",obstacle!~"only_slow|still_replicating"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:

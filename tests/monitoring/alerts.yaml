@@ -183,6 +183,7 @@ tests:
       - {series: 'dmq_kafka_broker_sick{job="dmq-metadata",broker="2",evidence="stuck_links",obstacle="frozen"}', values: '_x19 1 stale'}
       - {series: 'dmq_kafka_broker_sick{job="dmq-metadata",broker="2",evidence="stuck_fetch",obstacle="cannot_spare"}', values: '_x20 1 stale'}
       - {series: 'dmq_kafka_broker_sick{job="dmq-metadata-well",broker="3",evidence="slow",obstacle="only_slow"}', values: '1x30'}
+      - {series: 'dmq_kafka_broker_sick{job="dmq-metadata-well",broker="4",evidence="stuck_fetch",obstacle="still_replicating"}', values: '1x30'}
     promql_expr_test:
       - expr: count by (alertname, broker) (ALERTS{alertstate="firing"})
         eval_time: 19m
