@@ -233,8 +233,10 @@ fn controller_that_pauses_or_cannot_commit_only_reports() {
 fn new_controller_waits_and_does_not_act_on_a_broker_that_never_fetched() {
     let mut cluster = Cluster::new(3, 3);
     cluster.detector = StallDetector::default();
+    // It has seen traffic by then, so the short timeout applies.
+    (0..5).for_each(|_| cluster.step());
     cluster.set(1, PAUSED);
-    cluster.run(6);
+    (0..7).for_each(|_| cluster.step());
     assert_eq!(cluster.obstacles(), [(1, Obstacle::Starting)]);
     cluster.fetched.clear();
     cluster.set(1, &[NoMetadata]);

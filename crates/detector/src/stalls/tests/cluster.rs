@@ -36,6 +36,7 @@ pub(super) const PAUSED: &[Fault] = &[
     Fault::CutOff,
 ];
 
+#[allow(clippy::struct_excessive_bools, reason = "tests set each switch")]
 pub(super) struct Cluster {
     pub(super) image: Image,
     pub(super) now: Duration,
