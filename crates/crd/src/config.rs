@@ -1,7 +1,6 @@
 //! `spec.config`: the node settings that users may override. The operator manages all others.
 
-use dmq_settings::table::SPEC_CONFIG;
-use dmq_settings::{Kind, sizes};
+use dmq_settings::{Kind, sizes, spec_config};
 use schemars::Schema;
 
 use crate::rule::{Violation, bounded_map, key_rule, list, rule};
@@ -15,7 +14,7 @@ const SIZE: &str = "[a-z0-9._-]+=[1-9][0-9]{0,8}";
 /// Adds the description and the validation rules for keys and values. Without these rules, an
 /// invalid value would only be caught when a node starts.
 pub(crate) fn rules(schema: &mut Schema) {
-    let mut names: Vec<String> = SPEC_CONFIG.iter().map(ToString::to_string).collect();
+    let mut names: Vec<String> = spec_config::all().map(ToString::to_string).collect();
     let mut keys: Vec<String> = names.iter().map(|name| format!("'{name}'")).collect();
     keys.sort();
     // The operator validates these, because their rules would make the CRD too large.
@@ -26,7 +25,7 @@ pub(crate) fn rules(schema: &mut Schema) {
         names.join(", ")
     );
     schema.insert("description".to_owned(), description.into());
-    bounded_map::<32, 256>(schema);
+    bounded_map::<40, 1024>(schema);
     let only = format!(
         "config supports only {}; the operator manages all other keys",
         list(&names)
@@ -41,7 +40,7 @@ pub(crate) fn rules(schema: &mut Schema) {
 }
 
 fn values(schema: &mut Schema) {
-    let mut settings = SPEC_CONFIG.to_vec();
+    let mut settings = spec_config::CHECKED_BY_CRD.to_vec();
     // Keep the rule order in the CRD stable: numbers, then enums, then the log filter.
     settings.sort_by_key(|setting| match setting.kind {
         Kind::Number(..) => 0,

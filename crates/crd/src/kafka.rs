@@ -1,5 +1,7 @@
 //! The listener for Apache Kafka brokers.
 
+use dmq_settings::Setting;
+use dmq_settings::table::{KAFKA_LISTENER_NAME, KAFKA_SASL_PLAIN_USERS_FILE};
 use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
@@ -106,6 +108,11 @@ fn any(list: &str) -> String {
     format!("(has({list}) && size({list}) > 0)")
 }
 
+/// Returns a CEL expression that is true if the spec's `config` has the key.
+fn is_set(spec: &str, key: &str) -> String {
+    format!("(has({spec}.config) && '{key}' in {spec}.config)")
+}
+
 /// Returns [`Kafka::has_authorizer`] as a CEL expression.
 fn authorizer(kafka: &str) -> String {
     let super_users = any(&format!("{kafka}.superUsers"));
@@ -173,6 +180,17 @@ pub(crate) fn spec_rules(schema: &mut Schema) {
              manifest, add the current spec.kafka to it",
         ),
     );
+    let name = |spec| {
+        let Setting { path, default, .. } = KAFKA_LISTENER_NAME;
+        format!("({} ? {spec}.config['{path}'] : '{default}')", is_set(spec, path))
+    };
+    rule(
+        schema,
+        "",
+        format!("!has(oldSelf.kafka) || {} == {}", name("self"), name("oldSelf")),
+        Violation::Forbidden("kafka.listener-name cannot be changed, because brokers depend on it"),
+    );
+    let has_users = is_set("self", KAFKA_SASL_PLAIN_USERS_FILE.path);
     let has_accounts = "(has(self.auth) && self.auth.required)";
     for (expression, message) in [
         (
@@ -187,9 +205,9 @@ pub(crate) fn spec_rules(schema: &mut Schema) {
         ),
         (
             format!(
-                "!has(self.kafka.saslMechanisms) || !('PLAIN' in self.kafka.saslMechanisms) || {has_accounts}"
+                "!has(self.kafka.saslMechanisms) || !('PLAIN' in self.kafka.saslMechanisms) || {has_accounts} || {has_users}"
             ),
-            "the SASL mechanism PLAIN requires auth with required: true",
+            "the SASL mechanism PLAIN requires auth with required: true, or kafka.sasl-plain-users-file",
         ),
         (
             format!("self.networkPolicy.enabled || !{}", any("self.kafka.clients")),

@@ -8,6 +8,7 @@ pub mod log_filter;
 pub mod quorum;
 mod setting;
 pub mod sizes;
+pub mod spec_config;
 pub mod table;
 pub mod units;
 

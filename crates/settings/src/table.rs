@@ -9,23 +9,6 @@ pub const ID_MAX: u64 = (u32::MAX >> 1) as u64;
 /// With a shorter election timeout, followers would depose healthy leaders.
 pub const HEARTBEATS_PER_ELECTION_TIMEOUT_MIN: u32 = 3;
 
-/// The settings that users may set in the custom resource's `spec.config`, in the order in which
-/// messages list them, besides those of [`crate::sizes`]. The operator manages all others.
-pub const SPEC_CONFIG: &[Setting] = &[
-    LOG_LEVEL,
-    LOG_FORMAT,
-    BROKER_SESSION_TIMEOUT_MS,
-    SNAPSHOT_INTERVAL_MS,
-    KEPT_ENTRIES,
-    MAX_IDLE_INTERVAL_MS,
-    STATE_BUDGET_BYTES,
-    SERVER_PAGE,
-    KAFKA_INITIAL_REPLICATION_FACTOR,
-    KAFKA_BROKER_THREAD_POOLS,
-    KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF,
-    KAFKA_QUARANTINE,
-];
-
 /// Returns the prefixes of the settings' environment variables, such as `SERVER` for `server.port`.
 /// Other software also uses `TLS` and `COMPAT`, so those prefixes include the second word.
 pub fn sections() -> Vec<String> {

@@ -2,14 +2,18 @@
 
 use dmq_crd::names::{self, KAFKA_TLS_DIR, key};
 use dmq_crd::{Kafka, SaslMechanism, TlsPort};
-use dmq_settings::{Setting, table};
-use k8s_openapi::api::core::v1::ConfigMap;
+use dmq_settings::table::KAFKA_SASL_PLAIN_USERS_FILE as USERS_FILE;
+use dmq_settings::{Setting, spec_config, table};
+use k8s_openapi::api::core::v1::{ConfigMap, Volume, VolumeMount};
 
 use super::meta::Desired;
+use super::volumes::{mount_read_only, secret};
 use super::{effective, sizes};
 
 /// Number of pods among the bootstrap servers. With up to five nodes, every majority includes one.
 const BOOTSTRAP_PODS: i32 = 3;
+const USERS_VOLUME: &str = "kafka-users";
+const USERS_DIR: &str = "/etc/dmq-kafka-users";
 
 impl<'a> Desired<'a> {
     /// Returns `spec.kafka` if new pods run the listener. They do not until its certificate exists,
@@ -28,10 +32,11 @@ impl<'a> Desired<'a> {
         if kafka.has_tls() && kafka.has_authorizer() && !super_users.contains(&broker) {
             super_users.push(broker);
         }
-        // A node does not start with PLAIN until the accounts are mounted.
+        // A node does not start with PLAIN until it has users.
+        let has_users = self.protection.accounts || self.plain_users_volume().is_some();
         let mechanisms = kafka.sasl_mechanisms.iter();
         let mechanisms: Vec<&str> = mechanisms
-            .filter(|mechanism| **mechanism != SaslMechanism::Plain || self.protection.accounts)
+            .filter(|mechanism| **mechanism != SaslMechanism::Plain || has_users)
             .map(|mechanism| mechanism.as_str())
             .collect();
         let mut settings = vec![
@@ -44,13 +49,37 @@ impl<'a> Desired<'a> {
             ),
             (table::KAFKA_SASL_MECHANISMS, mechanisms.join(",")),
         ];
-        let given = table::SPEC_CONFIG.iter().filter(|it| is_for_kafka(it.path));
-        let config = &self.cluster.spec.config;
-        settings.extend(given.filter_map(|it| Some((*it, config.get(it.path)?.clone()))));
+        let given = spec_config::all().filter(|it| is_for_kafka(it.path));
+        settings.extend(given.filter_map(|it| Some((*it, self.node_value(it)?))));
         settings.extend(sizes::settings(self.cluster));
         settings.retain(|(_, value)| !value.is_empty());
         settings.extend(self.tls_settings(TlsPort::Kafka));
         settings
+    }
+
+    fn given(&self, setting: &Setting) -> Option<&'a str> {
+        let value = self.cluster.spec.config.get(setting.path);
+        value.map(String::as_str)
+    }
+
+    /// Translates a value of `spec.config` for the node.
+    fn node_value(&self, setting: &Setting) -> Option<String> {
+        let given = self.given(setting)?;
+        Some(if setting.path == USERS_FILE.path {
+            format!("{USERS_DIR}/{}", sizes::secret_key(given)?.1)
+        } else if setting.path == table::KAFKA_SSL_PRINCIPAL_MAPPING_RULES.path {
+            // Under another name, the brokers would not be super users.
+            format!("RULE:^(CN={})$/$1/,{given}", names::kafka_broker(self.name()))
+        } else {
+            given.to_owned()
+        })
+    }
+
+    pub(super) fn plain_users_volume(&self) -> Option<(Volume, VolumeMount)> {
+        self.kafka_listener()?;
+        let (name, key) = sizes::secret_key(self.given(&USERS_FILE)?)?;
+        let volume = secret(USERS_VOLUME, name.to_owned(), &[key]);
+        Some((volume, mount_read_only(USERS_VOLUME, USERS_DIR)))
     }
 
     /// Returns the hostname of the bootstrap Service.
@@ -64,9 +93,11 @@ impl<'a> Desired<'a> {
     pub(super) fn kafka_config_map(&self) -> Option<ConfigMap> {
         let (kafka, cluster_id) = (self.cluster.spec.kafka.as_ref()?, self.known_cluster_id()?);
         let servers = self.bootstrap_servers(kafka.port);
+        let name = table::KAFKA_LISTENER_NAME;
+        let name = self.given(&name).unwrap_or(name.default);
         let data = [
             (key::KAFKA_CLUSTER_ID, cluster_id.to_owned()),
-            (key::KAFKA_PROPERTIES, properties(kafka, &servers)),
+            (key::KAFKA_PROPERTIES, properties(kafka, name, &servers)),
             (key::KAFKA_BOOTSTRAP_SERVERS, servers),
         ];
         Some(ConfigMap {
@@ -96,9 +127,9 @@ pub(super) fn is_for_kafka(key: &str) -> bool {
 
 /// Renders `broker.properties`. The TLS configs have the listener's prefix, so that they leave the
 /// broker's other listeners alone.
-fn properties(kafka: &Kafka, servers: &str) -> String {
+fn properties(kafka: &Kafka, listener: &str, servers: &str) -> String {
     let mut lines = vec![
-        "controller.listener.names=CONTROLLER\n".to_owned(),
+        format!("controller.listener.names={listener}\n"),
         format!("{}={servers}\n", key::KAFKA_BOOTSTRAP_SERVERS),
         "# Applies if the broker rejects the cluster-wide configs. A lower value than the\n\
          # cluster's can lose records, so if you raise that, set this again further down.\n\
@@ -110,7 +141,7 @@ fn properties(kafka: &Kafka, servers: &str) -> String {
             ("keystore", key::KEYSTORE),
             ("truststore", key::AUTHORITIES),
         ] {
-            let prefix = format!("listener.name.controller.ssl.{store}");
+            let prefix = format!("listener.name.{}.ssl.{store}", listener.to_lowercase());
             lines.push(format!("{prefix}.type=PEM\n"));
             lines.push(format!("{prefix}.location={KAFKA_TLS_DIR}/{file}\n"));
         }

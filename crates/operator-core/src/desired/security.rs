@@ -183,6 +183,7 @@ impl Desired<'_> {
             )
         })
         .chain(self.kafka_listener().and(sizes::volume(self.cluster)))
+        .chain(self.plain_users_volume())
         .collect()
     }
 

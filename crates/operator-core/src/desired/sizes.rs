@@ -111,7 +111,8 @@ fn file_name(setting: Setting) -> &'static str {
     setting.path.trim_start_matches(sizes::PREFIX)
 }
 
-fn secret_key(value: &str) -> Option<(&str, &str)> {
+/// Parses `SECRET/KEY`.
+pub(super) fn secret_key(value: &str) -> Option<(&str, &str)> {
     let (name, key) = value.split_once('/')?;
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
     let is_key = !key.is_empty() && key.chars().all(is_allowed);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use dmq_crd::quantity::Quantity;
 use dmq_crd::{DmqMetadataCluster, ExternalPostgres, StoreKind};
-use dmq_settings::table;
+use dmq_settings::{Setting, spec_config, table};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 
@@ -142,7 +142,8 @@ fn external_postgres(
 }
 
 fn configuration(cluster: &DmqMetadataCluster, found: &mut Violations) {
-    let specific = sizes::violations(cluster);
+    let mut specific = sizes::violations(cluster);
+    specific.extend(listener_settings(cluster));
     for (setting, rule) in &specific {
         let value = cluster.spec.config.get(setting.path);
         let value = value.map_or_else(|| "not set".to_owned(), |value| format!("'{value}'"));
@@ -153,8 +154,7 @@ fn configuration(cluster: &DmqMetadataCluster, found: &mut Violations) {
         if specific.iter().any(|(setting, _)| setting.path == key) {
             continue;
         }
-        let setting = table::SPEC_CONFIG
-            .iter()
+        let setting = spec_config::all()
             .chain(sizes::all())
             .find(|setting| setting.path == key);
         let rule = setting.map_or_else(
@@ -164,6 +164,25 @@ fn configuration(cluster: &DmqMetadataCluster, found: &mut Violations) {
         let holds = setting.is_some_and(|setting| setting.accepts(value));
         found.unless(holds, &format!("spec.config[{key}]"), value, &rule);
     }
+}
+
+/// Returns the settings of the listener whose kind accepts more than a node does.
+fn listener_settings(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Setting, String)> {
+    let check = |setting: Setting, holds: fn(&str) -> bool, rule: &str| {
+        let value = cluster.spec.config.get(setting.path)?;
+        (!holds(value)).then(|| (setting, rule.to_owned()))
+    };
+    let name = check(
+        table::KAFKA_LISTENER_NAME,
+        |name| !name.is_empty() && is_label_value(name),
+        "a listener name, such as CONTROLLER",
+    );
+    let users = check(
+        table::KAFKA_SASL_PLAIN_USERS_FILE,
+        |file| sizes::secret_key(file).is_some(),
+        "the name of a Secret and one of its keys, such as kafka-users/users.yaml",
+    );
+    name.into_iter().chain(users)
 }
 
 fn window(cluster: &DmqMetadataCluster, found: &mut Violations) {

@@ -277,3 +277,33 @@ fn sizes_that_would_stop_a_node_or_have_no_effect_are_rejected() {
     cluster.spec.kafka = None;
     assert!(invalid(&cluster, &settings())[0].contains("spec.kafka is not set"));
 }
+
+#[test]
+fn listener_settings_reach_the_nodes_and_the_brokers() {
+    let mut cluster = with_kafka(json!({"saslMechanisms": ["PLAIN"], "superUsers": ["User:a"]}));
+    let config = json!({
+        "kafka.listener-name": "Quorum",
+        "kafka.fence-crashed-brokers": "false",
+        "kafka.sasl-plain-users-file": "logins/users.yaml",
+        "kafka.ssl-principal-mapping-rules": "DEFAULT",
+    });
+    cluster.spec.config = serde_json::from_value(config).unwrap();
+    assert_eq!(invalid(&cluster, &settings()), [""; 0]);
+    let pod = template(&cluster, LISTENING)["spec"].to_string();
+    let rules = format!("RULE:^(CN={}-broker)$$/$$1/,DEFAULT", cluster.instance());
+    for (name, value) in [
+        ("LISTENER_NAME", "Quorum"),
+        ("FENCE_CRASHED_BROKERS", "false"),
+        ("SASL_MECHANISMS", "PLAIN"),
+        ("SASL_PLAIN_USERS_FILE", "/etc/dmq-kafka-users/users.yaml"),
+        ("SSL_PRINCIPAL_MAPPING_RULES", &rules),
+    ] {
+        let variable = json!({"name": format!("DMQ_KAFKA_{name}"), "value": value});
+        assert!(pod.contains(&variable.to_string()), "{variable}: {pod}");
+    }
+    assert!(pod.contains(r#""secretName":"logins""#), "{pod}");
+    let properties = published(&cluster, "dmq")["broker.properties"].to_string();
+    for part in ["names=Quorum", "listener.name.quorum.ssl.keystore"] {
+        assert!(properties.contains(part), "{properties}");
+    }
+}

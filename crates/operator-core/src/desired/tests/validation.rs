@@ -137,7 +137,8 @@ fn unsupported_config_keys_and_values_are_rejected() {
         &["spec.config[server.port]", "managed by the operator"],
     );
     assert_invalid(&config("no.such", "1"), &["spec.config[no.such]"]);
-    for key in dmq_settings::table::SPEC_CONFIG {
+    // Only a node can parse the mapping rules.
+    for key in dmq_settings::spec_config::all().filter(|it| !it.path.ends_with("rules")) {
         assert_invalid(&config(key.path, "a=b=c"), &[key.path, "'a=b=c'"]);
     }
     let key = "broker.session-timeout-ms";
