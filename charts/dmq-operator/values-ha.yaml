@@ -27,7 +27,7 @@ topologySpreadConstraints:
 
 resources:
   requests:
-    cpu: 50m
+    cpu: 200m
     memory: 64Mi
   limits:
     memory: 256Mi

@@ -113,8 +113,8 @@ podDisruptionBudget:
 
 resources:
   requests:
-    # CPU request. The operator is idle most of the time.
-    cpu: 20m
+    # CPU request. The operator is mostly idle, but must renew its Lease while brokers start.
+    cpu: 200m
     # Memory request.
     memory: 64Mi
   limits:

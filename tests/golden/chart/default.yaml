@@ -403,7 +403,7 @@ spec:
             limits:
               memory: 256Mi
             requests:
-              cpu: 20m
+              cpu: 200m
               memory: 64Mi
       tolerations:
         - effect: NoExecute

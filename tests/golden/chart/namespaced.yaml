@@ -550,7 +550,7 @@ spec:
             limits:
               memory: 256Mi
             requests:
-              cpu: 20m
+              cpu: 200m
               memory: 64Mi
       tolerations:
         - effect: NoExecute
