@@ -7,12 +7,14 @@ use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::QuorumResponse;
 use dmq_crd::DmqMetadataClusterStatus as Status;
-use dmq_crd::condition::RECONCILING;
+use dmq_crd::condition::{BROKER_IN_SYNC, RECONCILING};
+use dmq_crd::names::label;
 use dmq_crd::status::Role;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::forward::Forwarder;
+use super::kubectl::name_of;
 use super::problems::{is_hibernated, problems, unstated};
 use crate::commands::check::{cluster_health, describe, unconfirmed};
 use crate::commands::quorum::disk_cell;
@@ -27,9 +29,10 @@ type Views = BTreeMap<String, QuorumResponse>;
 pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
     let (cluster, format) = (forwarder.cluster, forwarder.options.output);
     let status = cluster.status.clone().unwrap_or_default();
-    let (views, events, health) = tokio::join!(
+    let (views, events, of_pods, health) = tokio::join!(
         views(forwarder),
         events(forwarder),
+        pod_problems(forwarder, &status),
         Box::pin(health(forwarder, &status))
     );
     let verdict = health.clone().unwrap_or_default();
@@ -42,6 +45,7 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
         &json!({
             "status": status, "nodes": views, "events": events,
             "brokerProblems": of_brokers, "brokerWarnings": warnings, "health": health,
+            "podProblems": of_pods,
         }),
         cluster.instance(),
         || {
@@ -55,6 +59,7 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             format.table(&members(&status, &views))?;
             line("")?;
             let mut problems = problems(&status);
+            problems.extend_from_slice(&of_pods);
             problems.extend(of_quorum.iter().chain(&of_brokers).cloned());
             problems.extend(outdated(&status, cluster.metadata.generation, &views));
             findings(&problems, &warnings).try_for_each(|it| line(&it))?;
@@ -100,6 +105,52 @@ async fn health(forwarder: &Forwarder<'_>, status: &Status) -> Option<ClusterHea
     Some(match forwarder.to_controller(false).await {
         Ok((connection, _forward)) => cluster_health(&connection).await,
         Err(error) => unconfirmed(ClusterHealth::default(), &error),
+    })
+}
+
+/// Finds what the stored status cannot show, because it takes an operator to write it. Pods that the
+/// user may not list are skipped.
+async fn pod_problems(forwarder: &Forwarder<'_>, status: &Status) -> Vec<String> {
+    let ours = format!(
+        "--selector={}={}",
+        label::BROKER_OF,
+        forwarder.cluster.instance()
+    );
+    let brokers = forwarder.kubectl.list(&["pods", &ours]).await;
+    let mut found = Vec::new();
+    if let Some((namespace, _)) = status.operator.as_ref().and_then(|it| it.split_once('/')) {
+        let selector = format!("--selector={}=dmq-operator", label::NAME);
+        let kubectl = forwarder.kubectl.in_namespace(Some(namespace));
+        let operators = kubectl.list(&["pods", &selector]).await;
+        if operators.is_ok_and(|all| !all.iter().any(|pod| is_true(pod, "Ready"))) {
+            found.push(format!(
+                "No operator is running in the namespace {namespace}, so this status may be stale."
+            ));
+        }
+    }
+    found.extend(brokers.iter().flatten().filter_map(closed_gate));
+    found
+}
+
+fn pod_condition<'a>(pod: &'a Value, type_: &str) -> Option<&'a Value> {
+    let all = pod["status"]["conditions"].as_array()?;
+    all.iter().find(|it| it["type"] == type_)
+}
+
+fn is_true(pod: &Value, type_: &str) -> bool {
+    pod_condition(pod, type_).is_some_and(|it| it["status"] == "True")
+}
+
+fn closed_gate(pod: &Value) -> Option<String> {
+    let gates = pod["spec"]["readinessGates"].as_array()?;
+    let has_gate = gates.iter().any(|it| it["conditionType"] == BROKER_IN_SYNC);
+    let message = pod_condition(pod, BROKER_IN_SYNC).and_then(|it| it["message"].as_str());
+    let message = message.unwrap_or("No operator has set it.");
+    (has_gate && is_true(pod, "ContainersReady") && !is_true(pod, BROKER_IN_SYNC)).then(|| {
+        format!(
+            "The readiness gate of pod {} is closed. {message}",
+            name_of(pod)
+        )
     })
 }
 
@@ -300,6 +351,26 @@ mod tests {
             )),
             "{shown:?}"
         );
+    }
+
+    #[test]
+    fn closed_gate_of_a_running_broker_is_named() {
+        let running = json!({"type": "ContainersReady", "status": "True"});
+        let gate = |status| json!({"type": BROKER_IN_SYNC, "status": status, "message": "Why."});
+        for (conditions, expected) in [
+            (json!([running]), Some("No operator has set it.")),
+            (json!([running, gate("False")]), Some("Why.")),
+            (json!([running, gate("True")]), None),
+            (json!([]), None),
+        ] {
+            let pod = json!({
+                "metadata": {"name": "kafka-0"},
+                "spec": {"readinessGates": [{"conditionType": BROKER_IN_SYNC}]},
+                "status": {"conditions": conditions},
+            });
+            let line = |why| format!("The readiness gate of pod kafka-0 is closed. {why}");
+            assert_eq!(closed_gate(&pod), expected.map(line));
+        }
     }
 
     #[test]
