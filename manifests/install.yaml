@@ -1049,14 +1049,14 @@ spec:
                 type: object
               config:
                 additionalProperties:
-                  maxLength: 256
+                  maxLength: 1024
                   type: string
-                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off, kafka.quarantine, kafka.sizes.*. Changing them triggers a rolling restart."
-                maxProperties: 32
+                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off, kafka.quarantine, server.idle-timeout-ms, server.kept-changes, auth.wrong-tokens-per-second, kafka.listener-name, kafka.kept-records, kafka.quota-burst-seconds, kafka.fence-crashed-brokers, kafka.sasl-plain-users-file, kafka.ssl-principal-mapping-rules, kafka.sizes.*. Changing them triggers a rolling restart."
+                maxProperties: 40
                 type: object
                 x-kubernetes-validations:
-                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off, kafka.quarantine and kafka.sizes.*; the operator manages all other keys
-                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'kafka.acknowledge-authorizer-off', 'kafka.broker-thread-pools', 'kafka.initial-replication-factor', 'kafka.quarantine', 'log.format', 'log.level', 'server.page'] || key.startsWith('kafka.sizes.'))
+                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off, kafka.quarantine, server.idle-timeout-ms, server.kept-changes, auth.wrong-tokens-per-second, kafka.listener-name, kafka.kept-records, kafka.quota-burst-seconds, kafka.fence-crashed-brokers, kafka.sasl-plain-users-file, kafka.ssl-principal-mapping-rules and kafka.sizes.*; the operator manages all other keys
+                  rule: self.all(key, key in ['auth.wrong-tokens-per-second', 'broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'kafka.acknowledge-authorizer-off', 'kafka.broker-thread-pools', 'kafka.fence-crashed-brokers', 'kafka.initial-replication-factor', 'kafka.kept-records', 'kafka.listener-name', 'kafka.quarantine', 'kafka.quota-burst-seconds', 'kafka.sasl-plain-users-file', 'kafka.ssl-principal-mapping-rules', 'log.format', 'log.level', 'server.idle-timeout-ms', 'server.kept-changes', 'server.page'] || key.startsWith('kafka.sizes.'))
                 - message: broker.session-timeout-ms must be a number from 100 to 3600000
                   rule: "!('broker.session-timeout-ms' in self) || (self['broker.session-timeout-ms'].matches('^[0-9]{1,13}$') && int(self['broker.session-timeout-ms']) >= 100 && int(self['broker.session-timeout-ms']) <= 3600000)"
                 - message: dmq.kraft.raft.snapshot-interval-ms must be a number from 100 to 31536000000
@@ -2938,12 +2938,15 @@ spec:
             - message: kafka cannot be removed, because brokers depend on it; if you are applying an older manifest, add the current spec.kafka to it
               reason: FieldValueForbidden
               rule: has(self.kafka) || !has(oldSelf.kafka)
+            - message: kafka.listener-name cannot be changed, because brokers depend on it
+              reason: FieldValueForbidden
+              rule: "!has(oldSelf.kafka) || ((has(self.config) && 'kafka.listener-name' in self.config) ? self.config['kafka.listener-name'] : 'CONTROLLER') == ((has(oldSelf.config) && 'kafka.listener-name' in oldSelf.config) ? oldSelf.config['kafka.listener-name'] : 'CONTROLLER')"
             - message: kafka.port must differ from restPort, raftPort and the reserved ports 8090 to 8093
               rule: "!has(self.kafka) || !(self.kafka.port in [self.service.restPort, self.service.raftPort, 8090, 8091, 8092, 8093])"
             - message: kafka.tls.mode must not be Disabled while auth is required, because the listener would bypass authentication
               rule: "!has(self.kafka) || self.kafka.tls.mode != 'Disabled' || !(has(self.auth) && self.auth.required)"
-            - message: "the SASL mechanism PLAIN requires auth with required: true"
-              rule: "!has(self.kafka) || !has(self.kafka.saslMechanisms) || !('PLAIN' in self.kafka.saslMechanisms) || (has(self.auth) && self.auth.required)"
+            - message: "the SASL mechanism PLAIN requires auth with required: true, or kafka.sasl-plain-users-file"
+              rule: "!has(self.kafka) || !has(self.kafka.saslMechanisms) || !('PLAIN' in self.kafka.saslMechanisms) || (has(self.auth) && self.auth.required) || (has(self.config) && 'kafka.sasl-plain-users-file' in self.config)"
             - message: kafka.clients requires networkPolicy.enabled
               rule: "!has(self.kafka) || self.networkPolicy.enabled || !(has(self.kafka.clients) && size(self.kafka.clients) > 0)"
           status:
@@ -3274,10 +3277,11 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
-  # Read the custom resources and write their status. The operator never modifies a spec.
+  # Read the custom resources, and write their finalizer and status. The operator never modifies a
+  # spec.
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/status]
     verbs: [get, patch]
@@ -3333,6 +3337,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]
+  # Replace the outdated pods of Kafka brokers.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
   # Create, label and expand PVCs. Delete them when a member is replaced, or after a scale-down with
   # `retentionPolicy.whenScaled: Delete`.
   - apiGroups: [""]

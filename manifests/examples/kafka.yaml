@@ -1,5 +1,6 @@
-# A small Apache Kafka cluster: a quorum in place of KRaft controllers, and three stock brokers. The
-# operator manages only the quorum. See docs/guides/kafka-kubernetes.md.
+# A small Apache Kafka cluster: a quorum in place of KRaft controllers, and three stock brokers. It
+# shows how to bring your own StatefulSet; see docs/guides/kafka-kubernetes.md. Otherwise, use the
+# chart in charts/dmq-kafka.
 #
 #   kubectl apply --filename manifests/examples/kafka.yaml
 #
@@ -72,12 +73,14 @@ data:
     rootLogger.level=INFO
     rootLogger.appenderRef.console.ref=console
 ---
-# The bootstrap address for clients.
+# The bootstrap address for clients. It includes unready pods, because only the operator can make
+# them Ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: kafka
 spec:
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: kafka
   ports:
@@ -98,16 +101,6 @@ spec:
     - name: kafka
       port: 9092
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: kafka
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: kafka
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -116,6 +109,9 @@ spec:
   replicas: 3
   serviceName: kafka-brokers
   podManagementPolicy: Parallel
+  # The operator replaces the pods, whenever the controller says that one may stop.
+  updateStrategy:
+    type: OnDelete
   selector:
     matchLabels:
       app.kubernetes.io/name: kafka
@@ -124,9 +120,10 @@ spec:
       labels:
         app.kubernetes.io/name: kafka
         dmq.io/broker-of: meta
+        # The operator blocks unsafe evictions, so the pods must have no other PodDisruptionBudget.
+        dmq.io/safe-stop: "true"
     spec:
-      # With the label above, the operator keeps a broker's pod unready until it is in all its ISRs.
-      # Rolling updates and node drains then wait for it.
+      # The operator keeps a broker's pod unready until it is in all its ISRs.
       readinessGates:
         - conditionType: dmq.io/in-sync
       automountServiceAccountToken: false

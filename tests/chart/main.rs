@@ -411,7 +411,7 @@ fn namespaced_permissions() -> BTreeSet<String> {
     let owned = "get list watch create patch";
     let can_be_switched_off = "get list watch create patch delete";
     let needed = [
-        ("dmq.io/dmqmetadataclusters", "get list watch"),
+        ("dmq.io/dmqmetadataclusters", "get list watch patch"),
         ("dmq.io/dmqmetadataclusters/status", "get patch"),
         ("dmq.io/dmqmetadataclusters/finalizers", "update"),
         (
@@ -421,6 +421,7 @@ fn namespaced_permissions() -> BTreeSet<String> {
         ("dmq.io/dmqmetadatabackups/status", "patch"),
         ("/pods", "get list watch create patch delete"),
         ("/pods/status", "patch"),
+        ("/pods/eviction", "create"),
         ("/configmaps", can_be_switched_off),
         ("/services", owned),
         ("/serviceaccounts", owned),

@@ -1,9 +1,10 @@
 {{/* Permissions that the operator needs in each watched namespace. */}}
 {{- define "dmq-operator.rules" -}}
-# Read the custom resources and write their status. The operator never modifies a spec.
+# Read the custom resources, and write their finalizer and status. The operator never modifies a
+# spec.
 - apiGroups: [dmq.io]
   resources: [dmqmetadataclusters]
-  verbs: [get, list, watch]
+  verbs: [get, list, watch, patch]
 - apiGroups: [dmq.io]
   resources: [dmqmetadataclusters/status]
   verbs: [get, patch]
@@ -59,6 +60,10 @@
 - apiGroups: [""]
   resources: [pods/status]
   verbs: [patch]
+# Replace the outdated pods of Kafka brokers.
+- apiGroups: [""]
+  resources: [pods/eviction]
+  verbs: [create]
 # Create, label and expand PVCs. Delete them when a member is replaced, or after a scale-down with
 # `retentionPolicy.whenScaled: Delete`.
 - apiGroups: [""]

@@ -36,6 +36,14 @@ pub const PARTITIONS_AVAILABLE: &str = "PartitionsAvailable";
 /// The controller reports no problem with the brokers. The message lists its problems and
 /// warnings. Present together with [`BROKERS_ONLINE`].
 pub const BROKERS_HEALTHY: &str = "BrokersHealthy";
+/// No broker is fenced. The message names the pods and the causes. Present only while pods have
+/// the label [`BROKER_OF`](crate::names::label::BROKER_OF).
+pub const BROKER_PODS_HEALTHY: &str = "BrokerPodsHealthy";
+/// Any one broker may be evicted. Present only while pods have the label
+/// [`SAFE_STOP`](crate::names::label::SAFE_STOP).
+pub const BROKERS_SAFE_TO_STOP: &str = "BrokersSafeToStop";
+/// The operator has no broker's pod to replace. Present together with [`BROKERS_SAFE_TO_STOP`].
+pub const BROKERS_UP_TO_DATE: &str = "BrokersUpToDate";
 /// The readiness gate of a broker's pod, which the operator sets once the broker has caught up.
 pub const BROKER_IN_SYNC: &str = "dmq.io/in-sync";
 /// `spec.suspend` is set. The operator still updates the status.

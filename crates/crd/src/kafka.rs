@@ -182,12 +182,19 @@ pub(crate) fn spec_rules(schema: &mut Schema) {
     );
     let name = |spec| {
         let Setting { path, default, .. } = KAFKA_LISTENER_NAME;
-        format!("({} ? {spec}.config['{path}'] : '{default}')", is_set(spec, path))
+        format!(
+            "({} ? {spec}.config['{path}'] : '{default}')",
+            is_set(spec, path)
+        )
     };
     rule(
         schema,
         "",
-        format!("!has(oldSelf.kafka) || {} == {}", name("self"), name("oldSelf")),
+        format!(
+            "!has(oldSelf.kafka) || {} == {}",
+            name("self"),
+            name("oldSelf")
+        ),
         Violation::Forbidden("kafka.listener-name cannot be changed, because brokers depend on it"),
     );
     let has_users = is_set("self", KAFKA_SASL_PLAIN_USERS_FILE.path);

@@ -12,6 +12,8 @@ pub const FIELD_MANAGER: &str = "dmq-operator";
 pub const STATUS_FIELD_MANAGER: &str = "dmq-operator-status";
 /// Field manager for the `BackupHealthy` condition and for backup statuses.
 pub const BACKUP_FIELD_MANAGER: &str = "dmq-operator-backup";
+/// Keeps a deleted quorum running while its brokers shut down.
+pub const BROKERS_FINALIZER: &str = "dmq.io/broker-shutdown";
 
 /// Label keys.
 pub mod label {
@@ -33,6 +35,8 @@ pub mod label {
     pub const CONTROLLER: &str = "dmq.io/controller";
     /// Set by users on a broker's pod to the name of its quorum, for the pod's readiness gate.
     pub const BROKER_OF: &str = "dmq.io/broker-of";
+    /// Set by users to `true` on a broker's pod, so that the operator decides when it may stop.
+    pub const SAFE_STOP: &str = "dmq.io/safe-stop";
     /// The pod's ordinal, set by Kubernetes.
     pub const POD_INDEX: &str = "apps.kubernetes.io/pod-index";
     /// The pod's template revision, set by Kubernetes.
@@ -54,6 +58,15 @@ pub mod annotation {
     pub const PLAN_ONLY: &str = "dmq.io/plan-only";
     /// Set by users on a broker's pod to the difference between its broker ID and its ordinal.
     pub const BROKER_ID_BASE: &str = "dmq.io/broker-id-base";
+    /// On a pod with [`super::label::SAFE_STOP`], the zone of its Kubernetes node, or `-` if that has
+    /// none.
+    pub const ZONE: &str = "dmq.io/zone";
+    /// On the brokers' PodDisruptionBudget, the comma-separated IDs of the brokers that have
+    /// replicas. Absent without a controller.
+    pub const BROKERS_WITH_REPLICAS: &str = "dmq.io/brokers-with-replicas";
+    /// Set by users on the custom resource to the name of a Secret. If brokers are waiting to start
+    /// and it does not exist, the operator creates it with random passwords.
+    pub const KAFKA_PASSWORDS: &str = "dmq.io/kafka-passwords";
     /// Digest of the inputs from which a task pod was built.
     pub const TASK: &str = "dmq.io/task";
     /// Set on the custom resource to a pod ordinal to rebuild that member on an empty volume. Each
@@ -269,6 +282,11 @@ pub fn service_account(name: &str) -> String {
 /// Returns `<name>`, the PodDisruptionBudget.
 pub fn pod_disruption_budget(name: &str) -> String {
     name.to_owned()
+}
+
+/// Returns `<name>-safe-stop`, the PodDisruptionBudget of the Kafka brokers.
+pub fn broker_budget(name: &str) -> String {
+    format!("{name}-safe-stop")
 }
 
 /// Returns `<name>-peers`, the NetworkPolicy for the Raft port.

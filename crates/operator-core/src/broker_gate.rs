@@ -5,13 +5,13 @@
 
 use dmq_api::rest::broker_health::BrokerPostRestart;
 use dmq_crd::condition::BROKER_IN_SYNC;
-use dmq_crd::names::{annotation, label};
+use dmq_crd::names::annotation;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-/// Kubernetes' annotation for the main container of a pod. The default is the first.
-const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
+use crate::brokers::pod;
+
 /// How long a registration from before the container's start may belong to its predecessor. The
 /// limit keeps clock skew from closing the gate for good.
 const PREDECESSOR_TIMEOUT: SignedDuration = SignedDuration::from_mins(1);
@@ -31,44 +31,17 @@ pub struct BrokerPod {
 
 impl BrokerPod {
     pub fn of(pod: &Pod) -> Option<Self> {
-        let (metadata, spec, status) = (&pod.metadata, pod.spec.as_ref()?, pod.status.as_ref()?);
-        let mut gates = spec.readiness_gates.iter().flatten();
-        if metadata.deletion_timestamp.is_some()
-            || !gates.any(|it| it.condition_type == BROKER_IN_SYNC)
-        {
+        let mut gates = pod.spec.as_ref()?.readiness_gates.iter().flatten();
+        if pod::is_terminating(pod) || !gates.any(|it| it.condition_type == BROKER_IN_SYNC) {
             return None;
         }
-        let labels = metadata.labels.as_ref()?;
-        let annotated = |key| metadata.annotations.as_ref()?.get(key);
-        let number =
-            |text: Option<&String>| text.map_or(Some(0), |it| it.trim().parse::<u32>().ok());
-        let (base, ordinal) = (
-            annotated(annotation::BROKER_ID_BASE),
-            labels.get(label::POD_INDEX),
-        );
-        let parts = base.or(ordinal).and(number(base).zip(number(ordinal)));
-        let names = || spec.containers.iter().map(|it| &it.name);
-        let main = names().find(|name| Some(*name) == annotated(DEFAULT_CONTAINER));
-        let main = main.or(names().next())?;
-        let mut containers = status.container_statuses.iter().flatten();
-        let state = containers
-            .find(|it| it.name == *main)
-            .and_then(|it| it.state.as_ref());
-        let condition = |type_: &str| {
-            status
-                .conditions
-                .iter()
-                .flatten()
-                .find(|it| it.type_ == type_)
-        };
-        let is_true = |type_| condition(type_).is_some_and(|it| it.status == "True");
         Some(Self {
-            quorum: labels.get(label::BROKER_OF)?.clone(),
-            broker_id: parts.and_then(|(base, ordinal)| base.checked_add(ordinal)),
-            started_at: state.and_then(|it| it.running.as_ref()?.started_at.clone()),
-            containers_ready: is_true("ContainersReady"),
-            is_ready: is_true("Ready"),
-            gate: condition(BROKER_IN_SYNC).cloned(),
+            quorum: pod::quorum(pod)?.to_owned(),
+            broker_id: pod::broker_id(pod),
+            started_at: pod::started_at(pod).cloned(),
+            containers_ready: pod::is_true(pod, "ContainersReady"),
+            is_ready: pod::is_true(pod, "Ready"),
+            gate: pod::condition(pod, BROKER_IN_SYNC).cloned(),
         })
     }
 
@@ -158,6 +131,7 @@ impl BrokerPod {
 
 #[cfg(test)]
 mod tests {
+    use dmq_crd::names::label;
     use serde_json::{Value, json};
 
     use super::*;

@@ -3,9 +3,11 @@
 //!
 //! Start with [`observed`] (the input), then read [`plan`] (the next actions), [`desired`] (the
 //! owned resources) and [`report`] (status and events). [`schedule`] evaluates cron expressions,
-//! and [`quiescence`] decides whether a quorum is at rest.
+//! and [`quiescence`] decides whether a quorum is at rest. [`broker_gate`] and [`brokers`]
+//! cover the pods of Kafka brokers.
 
 pub mod broker_gate;
+pub mod brokers;
 pub mod desired;
 pub mod observed;
 pub mod plan;

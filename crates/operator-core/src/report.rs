@@ -30,7 +30,7 @@ use dmq_crd::DmqMetadataClusterStatus;
 use dmq_crd::names::{self, annotation};
 use dmq_crd::status::{Leader, Replacement};
 
-pub use self::brokers::{directory_event, quarantine_events};
+pub use self::brokers::{directory_event, finding_events};
 pub use self::certificates::Dates;
 pub use self::events::{EventNote, NOTE_MAX, events};
 use self::inputs::{Counts, Inputs};

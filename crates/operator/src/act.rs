@@ -6,6 +6,7 @@
 //! `pvcs`, `volumes` (expansion), `quorum` (requests to nodes) and `status`.
 
 mod apply;
+pub(crate) mod brokers;
 mod configs;
 mod create;
 mod pods;

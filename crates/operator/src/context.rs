@@ -10,6 +10,7 @@ pub(crate) mod quiescent;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Client;
 use kube::runtime::events::{Recorder, Reporter};
 use tokio::sync::mpsc;
@@ -61,6 +62,10 @@ pub(crate) struct QuorumState {
     pub(crate) backoff: Backoff,
     /// A client for the controller, and its URL, as of the last reconcile.
     pub(crate) controller: Option<(Arc<MemberClient>, String)>,
+    /// The conditions about the brokers' pods, once those have been observed.
+    pub(crate) broker_conditions: Option<Vec<Condition>>,
+    /// Whether a broker's pod has been replaced since preferred leaders were last elected.
+    pub(crate) has_replaced_broker: bool,
     /// Set if the quorum was at rest in its last reconcile.
     pub(crate) at_rest: Option<Arc<LastObservation>>,
 }

@@ -35,4 +35,6 @@ pub mod runtime;
 mod shutdown;
 pub mod streams;
 
-pub use dmq_operator_core::{broker_gate, desired, observed, plan, quiescence, report, settings};
+pub use dmq_operator_core::{
+    broker_gate, brokers, desired, observed, plan, quiescence, report, settings,
+};

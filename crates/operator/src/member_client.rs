@@ -6,15 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_api::client::{Client, ClientError, EventStream, SILENCE_MAX};
-use dmq_api::rest::broker_health::{BrokerHealth, BrokerPostRestart};
+use dmq_api::rest::batch::{BatchResponse, ElectionItem, ElectionsRequest};
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerPostRestart, BrokerPreRestart};
 use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::controller::ControllerResponse;
 use dmq_api::rest::features::{FeaturesResponse, SetFeaturesRequest};
 use dmq_api::rest::membership::{ObserverRequest, VotersRequest};
+use dmq_api::rest::plans::LoadResponse;
 use dmq_api::rest::quorum::{
     InitializeRequest, PostRestartResponse, PreRestartResponse, QuorumResponse, TransferRequest,
     TransferResponse, VoterBody,
 };
+use dmq_api::rest::summary::PartitionList;
+use dmq_api::rest::topics::ElectionType;
+use http::Method;
 use tokio::time::timeout;
 
 use crate::access::Access;
@@ -38,6 +43,7 @@ const RAISE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Queries nodes over a shared connection pool.
 #[derive(Debug)]
 pub struct MemberClient {
+    access: Access,
     http: Client,
     pub(crate) request_timeout: Duration,
     /// How long to wait for the other nodes once a leader is confirmed.
@@ -75,6 +81,7 @@ impl MemberClient {
         // Every request specifies its own URL, so this one is never used.
         let http = access.client("http://localhost")?;
         Ok(Self {
+            access: access.clone(),
             http,
             request_timeout: REQUEST_TIMEOUT,
             grace: GRACE,
@@ -140,6 +147,50 @@ impl MemberClient {
     ) -> Result<BrokerPostRestart, RequestError> {
         self.ask(url, &format!("/brokers/{broker}/probe/post-restart"))
             .await
+    }
+
+    /// Checks whether a broker can stop. Partitions that could never spare it do not count, or they
+    /// would block maintenance for ever.
+    pub async fn broker_pre_restart(
+        &self,
+        url: &str,
+        broker: u32,
+    ) -> Result<BrokerPreRestart, RequestError> {
+        let path = format!("/brokers/{broker}/probe/pre-restart?acceptDowntime=true");
+        self.ask(url, &path).await
+    }
+
+    /// Returns every broker that is registered or has replicas.
+    pub async fn load(&self, url: &str) -> Result<LoadResponse, RequestError> {
+        self.ask(url, "/load").await
+    }
+
+    /// Runs a preferred election for every partition that has another leader.
+    pub async fn elect_preferred(&self, url: &str) -> Result<(), ClientError> {
+        let (client, mut after) = (self.access.client(url)?, String::new());
+        loop {
+            let path = format!("/partitions?limit=1000{after}");
+            let page: PartitionList = client.read(&path).await?.body;
+            let rows = page.partitions.into_iter();
+            let moved =
+                rows.filter(|it| it.partition.leader_id != it.partition.replicas.first().copied());
+            let items = moved.map(|it| ElectionItem {
+                topic_name: it.topic_name,
+                partition_id: it.partition.partition_id,
+                kind: Some(ElectionType::Preferred),
+                ..ElectionItem::default()
+            });
+            let request = ElectionsRequest {
+                partitions: items.collect(),
+            };
+            if !request.partitions.is_empty() {
+                client
+                    .write::<_, BatchResponse>(Method::POST, "/elections", Some(&request))
+                    .await?;
+            }
+            let Some(next) = page.next else { return Ok(()) };
+            after = format!("&after={next}");
+        }
     }
 
     /// Opens the node's event stream.

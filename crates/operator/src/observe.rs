@@ -6,6 +6,7 @@
 
 mod affinity;
 mod backup;
+pub(crate) mod brokers;
 mod cert_manager;
 mod events;
 mod k8s_nodes;

@@ -5,6 +5,7 @@
 //! `health`.
 
 mod broker_gates;
+mod broker_stops;
 mod check;
 mod client;
 mod controller;

@@ -1,5 +1,6 @@
 //! The example's quorum and brokers on Kubernetes, with the driver in another pod.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::time::Instant;
 
@@ -18,8 +19,7 @@ use super::driver::Driver;
 /// Built by `cargo xtask images --with-kafka`.
 pub(crate) const IMAGE: &str = "localhost/kafka:test";
 const GUIDE: &str = "docs/guides/kafka-kubernetes.md";
-const BROKERS: [&str; 3] = ["kafka-0", "kafka-1", "kafka-2"];
-const CLIENT: &str = "client";
+pub(super) const CLIENT: &str = "client";
 pub(crate) const BOOTSTRAP: &str = "kafka:9092";
 
 const TRUST: &str = "security.protocol=SSL
@@ -39,8 +39,8 @@ pub(crate) struct Cluster {
     pub(crate) shell: Shell,
     driver: Driver,
     runtime: Runtime,
-    /// The UID of each broker's pod.
-    uids: Vec<Value>,
+    /// The name and UID of each broker's pod.
+    uids: BTreeMap<String, Value>,
     probes: u32,
     started: Instant,
 }
@@ -65,13 +65,23 @@ impl Cluster {
         wait_ready(ns, CLIENT)?;
         let (shell, runtime) = (Shell::new("")?, Runtime::new()?);
         let driver = runtime.block_on(async { Driver::spawn(java(ns), shell.dir()) })?;
-        let uids = BROKERS.iter().map(|pod| wait_ready(ns, pod));
+        let mut uids = BTreeMap::new();
+        for set in objects.iter().filter(|it| it["kind"] == "StatefulSet") {
+            let first = set["spec"]["ordinals"]["start"].as_u64().unwrap_or(0);
+            for ordinal in first..first + set["spec"]["replicas"].as_u64().unwrap_or(1) {
+                let name = format!(
+                    "{}-{ordinal}",
+                    set["metadata"]["name"].as_str().context("no name")?
+                );
+                uids.insert(name.clone(), wait_ready(ns, &name)?);
+            }
+        }
         let mut cluster = Self {
             quorum,
             shell,
             driver,
             runtime,
-            uids: uids.collect::<anyhow::Result<_>>()?,
+            uids,
             probes: 0,
             started,
         };
@@ -124,16 +134,15 @@ impl Cluster {
 
     /// Waits until the brokers are Ready after a restart that the test has caused.
     pub(crate) fn accept_restarts(&mut self) -> anyhow::Result<()> {
-        let uids = BROKERS
-            .iter()
-            .map(|pod| wait_ready(self.quorum.namespace(), pod));
-        self.uids = uids.collect::<anyhow::Result<_>>()?;
+        for (name, uid) in &mut self.uids {
+            *uid = wait_ready(self.quorum.namespace(), name)?;
+        }
         Ok(())
     }
 
     fn check_brokers(&self) -> anyhow::Result<()> {
         let ns = self.quorum.namespace();
-        for (name, uid) in BROKERS.into_iter().zip(&self.uids) {
+        for (name, uid) in &self.uids {
             let pod = get(&["pod", name, "-n", ns])?;
             let container = &pod["status"]["containerStatuses"][0];
             let is_running = container["state"]["running"].is_object();
@@ -214,7 +223,7 @@ pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
 }
 
 /// Returns an idle pod with the driver's source and the brokers' Secret, and its ConfigMap.
-fn client(broker: &Value) -> [Value; 2] {
+pub(super) fn client(broker: &Value) -> [Value; 2] {
     let files = json!({
         "Driver.java": include_str!("../../kafka/Driver.java"),
         "certificate.properties": format!("{TRUST}{CERTIFICATE}"),
@@ -248,7 +257,7 @@ fn client(broker: &Value) -> [Value; 2] {
 }
 
 /// Returns the command that runs the driver in the client's pod.
-fn java(ns: &str) -> Command {
+pub(super) fn java(ns: &str) -> Command {
     let mut command = Command::new("kubectl");
     command
         .args(["exec", "--stdin", CLIENT, "-n", ns, "--", "java"])
@@ -259,7 +268,7 @@ fn java(ns: &str) -> Command {
 }
 
 /// Waits until a pod is Ready, and returns its UID.
-fn wait_ready(ns: &str, name: &str) -> anyhow::Result<Value> {
+pub(super) fn wait_ready(ns: &str, name: &str) -> anyhow::Result<Value> {
     until(&format!("{name} is Ready"), || {
         let pod = get(&["pod", name, "-n", ns])?;
         let is_ready = Quorum::condition(&pod["status"], "Ready").is_some_and(|it| it.0 == "True");

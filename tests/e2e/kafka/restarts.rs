@@ -1,10 +1,10 @@
 //! Crashes and restarts the example's brokers under load.
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use dmq_harness::kube::{Namespace, Operator, Quorum, evict, get, kubectl, until};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::pods::{Cluster, print_logs};
+use super::pods::{Cluster, apply_all, manifests, print_logs};
 
 /// Exhausts the container's memory with processes that are smaller than the broker, because the
 /// kernel kills the largest.
@@ -32,6 +32,77 @@ fn crashed_and_evicted_brokers_are_ready_only_once_they_are_in_sync() -> anyhow:
     run().inspect_err(|_| print_logs(namespace.name()))?;
     namespace.passed();
     Ok(())
+}
+
+#[test]
+#[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
+fn own_budget_keeps_working_and_two_stateful_sets_update_one_pod_at_a_time() -> anyhow::Result<()> {
+    let _operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-safe-stop")?;
+    let ns = namespace.name();
+    let run = || {
+        let mut cluster = Cluster::start_with(ns, &two_stateful_sets(false)?)?;
+        let quorum = cluster.quorum.clone();
+        let wait_for = |reason: &str| {
+            quorum.wait_status(&format!("the reason is {reason}"), |status| {
+                Quorum::condition(status, "BrokersSafeToStop").is_some_and(|it| it.1 == reason)
+            })
+        };
+        cluster.announce("opting in, which changes both templates");
+        let before = brokers(ns)?;
+        apply_all(ns, &two_stateful_sets(true)?)?;
+        wait_for("BudgetConflict")?;
+        kubectl(&["delete", "poddisruptionbudget/kafka", "-n", ns])?;
+        let mut fewest = 3;
+        until("all pods are replaced", || {
+            let ready = brokers(ns)?;
+            fewest = fewest.min(ready.len());
+            Ok((ready.len() == 3 && ready.iter().all(|it| !before.contains(it))).then_some(()))
+        })?;
+        ensure!(fewest == 2, "only {fewest} brokers were Ready");
+        wait_for("AsExpected")?;
+        cluster.run(&["load-finish"]).map(drop)
+    };
+    run().inspect_err(|_| print_logs(ns))?;
+    namespace.passed();
+    Ok(())
+}
+
+/// Returns the UIDs of the brokers' pods that are Ready and not terminating.
+fn brokers(ns: &str) -> anyhow::Result<Vec<Value>> {
+    let list = get(&["pods", "-n", ns, "-l", "dmq.io/broker-of=meta"])?;
+    let ready = list["items"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|pod| {
+            Quorum::condition(&pod["status"], "Ready").is_some_and(|it| it.0 == "True")
+                && pod["metadata"]["deletionTimestamp"].is_null()
+        });
+    Ok(ready.map(|pod| pod["metadata"]["uid"].clone()).collect())
+}
+
+/// Returns the example with broker 2 in a StatefulSet of its own. Unless it opts in, it has a budget
+/// and rolling updates, as in 0.3.0.
+fn two_stateful_sets(opts_in: bool) -> anyhow::Result<Vec<Value>> {
+    let mut objects = manifests()?;
+    let first = objects.iter_mut().find(|it| it["kind"] == "StatefulSet");
+    let first = first.context("the example has no brokers")?;
+    if !opts_in {
+        first["spec"]["updateStrategy"]["type"] = json!("RollingUpdate");
+        first["spec"]["template"]["metadata"]["labels"]["dmq.io/safe-stop"] = json!("false");
+    }
+    let mut second = first.clone();
+    (first["spec"]["replicas"], second["spec"]["replicas"]) = (json!(2), json!(1));
+    second["metadata"]["name"] = json!("other");
+    second["spec"]["ordinals"] = json!({"start": 2});
+    let selector = first["spec"]["selector"].clone();
+    objects.push(second);
+    objects.extend((!opts_in).then(|| {
+        let spec = json!({"minAvailable": 2, "selector": selector});
+        json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "kafka"}, "spec": spec})
+    }));
+    Ok(objects)
 }
 
 fn pod(quorum: &Quorum, name: &str) -> anyhow::Result<Value> {

@@ -93,10 +93,11 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
-  # Read the custom resources and write their status. The operator never modifies a spec.
+  # Read the custom resources, and write their finalizer and status. The operator never modifies a
+  # spec.
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/status]
     verbs: [get, patch]
@@ -152,6 +153,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]
+  # Replace the outdated pods of Kafka brokers.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
   # Create, label and expand PVCs. Delete them when a member is replaced, or after a scale-down with
   # `retentionPolicy.whenScaled: Delete`.
   - apiGroups: [""]

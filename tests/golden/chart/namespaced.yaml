@@ -176,10 +176,11 @@ metadata:
     app.kubernetes.io/part-of: dmq
     helm.sh/chart: dmq-operator-0.4.0
 rules:
-  # Read the custom resources and write their status. The operator never modifies a spec.
+  # Read the custom resources, and write their finalizer and status. The operator never modifies a
+  # spec.
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/status]
     verbs: [get, patch]
@@ -235,6 +236,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]
+  # Replace the outdated pods of Kafka brokers.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
   # Create, label and expand PVCs. Delete them when a member is replaced, or after a scale-down with
   # `retentionPolicy.whenScaled: Delete`.
   - apiGroups: [""]
@@ -260,10 +265,11 @@ metadata:
     app.kubernetes.io/part-of: dmq
     helm.sh/chart: dmq-operator-0.4.0
 rules:
-  # Read the custom resources and write their status. The operator never modifies a spec.
+  # Read the custom resources, and write their finalizer and status. The operator never modifies a
+  # spec.
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/status]
     verbs: [get, patch]
@@ -319,6 +325,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]
+  # Replace the outdated pods of Kafka brokers.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
   # Create, label and expand PVCs. Delete them when a member is replaced, or after a scale-down with
   # `retentionPolicy.whenScaled: Delete`.
   - apiGroups: [""]

@@ -69,7 +69,10 @@ impl<'a> Desired<'a> {
             format!("{USERS_DIR}/{}", sizes::secret_key(given)?.1)
         } else if setting.path == table::KAFKA_SSL_PRINCIPAL_MAPPING_RULES.path {
             // Under another name, the brokers would not be super users.
-            format!("RULE:^(CN={})$/$1/,{given}", names::kafka_broker(self.name()))
+            format!(
+                "RULE:^(CN={})$/$1/,{given}",
+                names::kafka_broker(self.name())
+            )
         } else {
             given.to_owned()
         })

@@ -82,8 +82,9 @@ pub fn directory_event(last: Option<&Status>, health: &BrokerHealth) -> Option<E
         .then(|| EventNote::warning(now.reason, &now.message))
 }
 
-/// Returns a warning for each finding about a sick broker that the stored status does not have.
-pub fn quarantine_events(last: Option<&Status>, health: &BrokerHealth) -> Vec<EventNote> {
+/// Returns a warning for each finding about a sick broker or an unclean election that the stored
+/// status does not have.
+pub fn finding_events(last: Option<&Status>, health: &BrokerHealth) -> Vec<EventNote> {
     let now = details(health);
     let before = last.and_then(|last| last.condition(BROKERS_HEALTHY));
     let event = |finding: &BrokerProblem| {
@@ -91,6 +92,8 @@ pub fn quarantine_events(last: Option<&Status>, health: &BrokerHealth) -> Vec<Ev
             FindingKind::BrokerQuarantined => "BrokerQuarantined",
             FindingKind::BrokerOnProbation => "BrokerOnProbation",
             FindingKind::BrokerSuspected => "BrokerSuspected",
+            // The other findings of this kind are about elections that have not happened.
+            FindingKind::Elections if finding.message.starts_with("recent") => "UncleanElection",
             _ => return None,
         };
         let text = tidy(&finding.message);
@@ -139,12 +142,27 @@ mod tests {
         ] {
             let before = stored(&health);
             health.problems = vec![kind.finding(message, ""), BrokerProblem::new("other", "")];
-            let events = quarantine_events(Some(&before), &health);
+            let events = finding_events(Some(&before), &health);
             assert_eq!(events.len(), 1);
             assert_eq!(events[0].reason.as_str(), format!("{kind:?}"));
             let before = stored(&health);
             health.problems[0].message += "; partitions that still depend on it: 2";
-            assert!(quarantine_events(Some(&before), &health).is_empty());
+            assert!(finding_events(Some(&before), &health).is_empty());
+        }
+    }
+
+    #[test]
+    fn each_unclean_election_causes_one_event() {
+        let mut health = BrokerHealth::default();
+        for (message, count) in [
+            ("unclean elections do not compare the replicas' logs", 0),
+            ("recent unclean leader elections: 1", 1),
+            ("recent unclean leader elections: 2", 1),
+        ] {
+            let before = stored(&health);
+            health.warnings = vec![FindingKind::Elections.finding(message, "")];
+            assert_eq!(finding_events(Some(&before), &health).len(), count);
+            assert!(finding_events(Some(&stored(&health)), &health).is_empty());
         }
     }
 

@@ -42,7 +42,7 @@ pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
         .flatten()
         .chain(brokers.into_iter().flatten())
         .map(|verdict| with_times(inputs, verdict, &now))
-        .chain(backups(inputs))
+        .chain(foreign(inputs))
         .collect()
 }
 
@@ -69,9 +69,10 @@ fn healthy(inputs: &Inputs<'_>) -> Option<Verdict> {
     })
 }
 
-/// Returns the stored `BackupHealthy` condition unchanged, because the backup reconciler owns it.
-fn backups(inputs: &Inputs<'_>) -> Option<Condition> {
-    last(inputs, condition::BACKUP_HEALTHY).cloned()
+/// Returns the stored conditions that other reconcilers decide, unchanged.
+fn foreign(inputs: &Inputs<'_>) -> Vec<Condition> {
+    let types = std::iter::once(condition::BACKUP_HEALTHY).chain(crate::brokers::CONDITIONS);
+    types.filter_map(|it| last(inputs, it).cloned()).collect()
 }
 
 /// Returns the stored condition of the given type.

@@ -29,7 +29,7 @@ pub struct EventNote {
 impl EventNote {
     /// Creates a `Normal` event from the first line of `note`. Later lines are shell commands,
     /// which appear only in the status.
-    fn normal(reason: Reason, note: &str) -> Self {
+    pub fn normal(reason: Reason, note: &str) -> Self {
         let note = note.lines().next().unwrap_or_default();
         Self {
             is_warning: false,
@@ -39,7 +39,7 @@ impl EventNote {
         }
     }
 
-    pub(super) fn warning(reason: Reason, note: &str) -> Self {
+    pub(crate) fn warning(reason: Reason, note: &str) -> Self {
         Self {
             is_warning: true,
             ..Self::normal(reason, note)

@@ -145,7 +145,7 @@ fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
 }
 
 /// Returns the message of a node's `Ready` condition if the node is not ready.
-fn why_not_ready(node: &Node) -> Option<&str> {
+pub(super) fn why_not_ready(node: &Node) -> Option<&str> {
     let conditions = node.status.as_ref()?.conditions.as_ref()?;
     let ready = conditions.iter().find(|one| one.type_ == "Ready")?;
     (ready.status != "True").then(|| ready.message.as_deref().unwrap_or_default())

@@ -15,17 +15,24 @@ use kube::runtime::watcher;
 use kube::{Api, ResourceExt as _};
 use serde_json::json;
 
+use super::broker_stops;
 use crate::broker_gate::BrokerPod;
 use crate::context::Context;
 use crate::key::Key;
-use crate::resources::api;
+use crate::resources::{Guarded, api};
 use crate::shutdown::Shutdown;
 
 /// How often the quorum is asked about a broker that has not caught up.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until `stop`. A `namespace` of `None` watches all namespaces.
-pub(super) async fn run(context: Arc<Context>, namespace: Option<&str>, stop: Shutdown) {
+/// Runs until `stop`, together with [`broker_stops`], which shares the watch. A `namespace` of
+/// `None` watches all namespaces.
+pub(super) async fn run(
+    context: Arc<Context>,
+    quorums: Store<Guarded>,
+    namespace: Option<&str>,
+    stop: Shutdown,
+) {
     let labelled = watcher::Config::default().labels(label::BROKER_OF);
     let controller = Controller::new(api::<Pod>(&context.client, namespace), labelled);
     let pods = controller.store();
@@ -38,9 +45,10 @@ pub(super) async fn run(context: Arc<Context>, namespace: Option<&str>, stop: Sh
         Next::requeue(5 * POLL_INTERVAL)
     };
     let reconciles = controller
-        .run(reconcile, on_error, context)
+        .run(reconcile, on_error, Arc::clone(&context))
         .for_each(async |_| {});
-    tokio::select! { () = reconciles => {} () = stop => {} }
+    let stops = Box::pin(broker_stops::run(&context, &quorums, &pods));
+    tokio::select! { () = reconciles => {} () = stops => {} () = stop => {} }
 }
 
 async fn reconcile(

@@ -101,6 +101,7 @@ impl ScopedController {
         );
         let gates = broker_gates::run(
             Arc::clone(&context),
+            self.store(),
             self.namespace.as_deref(),
             stop.clone(),
         );

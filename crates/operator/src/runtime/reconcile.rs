@@ -15,8 +15,8 @@ use crate::error::Error;
 use crate::key::Key;
 use crate::observe::{Observation, has_colocated_pods, observe};
 use crate::plan::{Plan, Requeue, plan};
-use crate::report;
 use crate::resources::Guarded;
+use crate::{brokers, report};
 
 /// A reconcile that exceeds this timeout is cancelled and retried.
 const RECONCILE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -164,6 +164,12 @@ async fn execute(
     let last_status = cluster.status.as_ref();
     let mut next = report::status(&observation.state, plan, last_status);
     next.operator = Some(context.release.clone());
+    context.quorums.if_known(key, |quorum| {
+        if let Some(current) = &quorum.broker_conditions {
+            (next.conditions).retain(|it| !brokers::CONDITIONS.contains(&it.type_.as_str()));
+            next.conditions.extend_from_slice(current);
+        }
+    });
     log_changes(key, last_status, &next);
     let version = status::write(context, key, cluster, &next).await?;
     let cluster_id = observation.cluster_id();
@@ -173,7 +179,7 @@ async fn execute(
     let leader = observation.state.leader.as_ref();
     if let Some(health) = leader.and_then(|leader| leader.brokers.as_ref()) {
         notes.extend(report::directory_event(last_status, health));
-        notes.extend(report::quarantine_events(last_status, health));
+        notes.extend(report::finding_events(last_status, health));
     }
     events::publish(context, cluster, &notes).await;
     if let Err(error) = &outcome {

@@ -1,0 +1,75 @@
+//! Decides when the pods of Kafka brokers may stop, and describes them in the quorum's status.
+//!
+//! `stops` has the rules, `budget` turns them into a PodDisruptionBudget, and `conditions` explains
+//! them. Only pods with the label [`SAFE_STOP`](dmq_crd::names::label::SAFE_STOP) are acted on.
+
+mod budget;
+mod conditions;
+pub mod pod;
+mod stops;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerPostRestart, BrokerPreRestart};
+use dmq_api::rest::plans::BrokerLoad;
+use dmq_crd::DmqMetadataCluster;
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
+pub use self::budget::budget;
+pub use self::conditions::{CONDITIONS, conditions};
+pub use self::stops::{Replacement, Stops};
+
+/// How much later than the quorum its brokers may be deleted, and still shut down gracefully.
+const DELETION_WINDOW: SignedDuration = SignedDuration::from_secs(10);
+
+/// The brokers of one quorum.
+#[derive(Clone, Debug, Default)]
+pub struct ObservedBrokers {
+    /// The pods that name the quorum, in order of broker ID.
+    pub pods: Vec<Arc<Pod>>,
+    /// The names of the pods that differ from the template of their `OnDelete` StatefulSet.
+    pub outdated: BTreeSet<String>,
+    /// The names of the pods that have yet to get the label with which that template opts in.
+    pub unlabelled: BTreeSet<String>,
+    /// The failed Kubernetes node that a pod or its volume is tied to, by the pod's name.
+    pub lost_nodes: BTreeMap<String, String>,
+    /// A PodDisruptionBudget of the user's that selects one of the pods.
+    pub other_budget: Option<String>,
+    /// `None` unless the controller has responded to every request, and holds no broker.
+    pub controller: Option<ControllerView>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct ControllerView {
+    pub health: BrokerHealth,
+    pub load: Vec<BrokerLoad>,
+    /// For the unfenced brokers whose pods have opted in.
+    pub post_restart: BTreeMap<u32, BrokerPostRestart>,
+    /// Read last, so that these account for every failure that the other responses show.
+    pub pre_restart: BTreeMap<u32, BrokerPreRestart>,
+}
+
+impl ObservedBrokers {
+    /// Returns the pods for which the operator decides when they may stop.
+    pub fn managed(&self) -> impl Iterator<Item = &Pod> {
+        (self.pods.iter().map(Arc::as_ref)).filter(|it| pod::has_opted_in(it))
+    }
+
+    /// Whether the quorum needs its finalizer. A broker cannot shut down without a controller.
+    pub fn need_quorum(&self, cluster: &DmqMetadataCluster, now: Timestamp) -> bool {
+        let Some(Time(deleted_at)) = cluster.metadata.deletion_timestamp else {
+            return self.managed().next().is_some();
+        };
+        self.managed()
+            .any(|it| match it.metadata.deletion_timestamp {
+                // This is the end of the grace period.
+                Some(Time(deadline)) => now < deadline,
+                None => now.duration_since(deleted_at) < DELETION_WINDOW,
+            })
+    }
+}

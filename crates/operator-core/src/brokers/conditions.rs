@@ -1,0 +1,162 @@
+//! The conditions and events that name the brokers' pods.
+
+use dmq_api::rest::plans::BrokerLoad;
+use dmq_crd::Reason;
+use dmq_crd::condition::{BROKER_PODS_HEALTHY, BROKERS_SAFE_TO_STOP, BROKERS_UP_TO_DATE};
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use kube::ResourceExt as _;
+
+use super::{ObservedBrokers, Stops, pod};
+use crate::report::EventNote;
+
+pub const CONDITIONS: [&str; 3] = [
+    BROKER_PODS_HEALTHY,
+    BROKERS_SAFE_TO_STOP,
+    BROKERS_UP_TO_DATE,
+];
+/// The most brokers that a condition names.
+const NAMED_MAX: usize = 10;
+const STOPPING: &str = "the pod is stopping";
+const STARTING: &str = "it is starting, or does not respond";
+/// These causes are part of every restart, and deserve no warning.
+const ROUTINE: [&str; 2] = [STOPPING, STARTING];
+
+/// A condition's status, reason and message.
+type Verdict = (&'static str, &'static str, String);
+
+/// Returns the next conditions, and a warning for each broker whose problem `last` does not have.
+pub fn conditions(
+    observed: &ObservedBrokers,
+    stops: &Stops<'_>,
+    last: &[Condition],
+    now: &Time,
+) -> (Vec<Condition>, Vec<EventNote>) {
+    let last_of = |type_: &str| last.iter().find(|it| it.type_ == type_);
+    let load = observed.controller.iter().flat_map(|it| &it.load);
+    let down = load.filter(|it| it.fenced).take(NAMED_MAX);
+    let mut events: Vec<EventNote> = down.map(|it| describe(observed, it)).collect();
+    let notes: Vec<&str> = events.iter().map(|it| it.note.as_str()).collect();
+    let pods = match observed.controller {
+        None => (
+            "Unknown",
+            "Unknown",
+            "No controller serves the brokers.".to_owned(),
+        ),
+        Some(_) if notes.is_empty() => healthy("No broker is fenced."),
+        Some(_) => ("False", "BrokersDown", notes.join(" ")),
+    };
+    let has_managed = observed.managed().next().is_some();
+    let verdicts = [
+        (!observed.pods.is_empty()).then_some(pods),
+        has_managed.then(|| safe_to_stop(observed, stops)),
+        has_managed.then(|| up_to_date(observed, stops)),
+    ];
+    let conditions = CONDITIONS
+        .into_iter()
+        .zip(verdicts)
+        .filter_map(|(type_, verdict)| {
+            let (status, reason, message) = verdict?;
+            let same = last_of(type_).filter(|it| it.status == status);
+            Some(Condition {
+                type_: type_.to_owned(),
+                status: status.to_owned(),
+                reason: reason.to_owned(),
+                message,
+                observed_generation: None,
+                last_transition_time: same.map_or(now, |it| &it.last_transition_time).clone(),
+            })
+        });
+    let before = last_of(BROKER_PODS_HEALTHY);
+    events.retain(|event| !ROUTINE.iter().any(|it| event.note.contains(it)));
+    events.retain(|event| before.is_none_or(|it| !it.message.contains(&event.note)));
+    (conditions.collect(), events)
+}
+
+fn healthy(message: &str) -> Verdict {
+    ("True", "AsExpected", message.to_owned())
+}
+
+fn safe_to_stop(observed: &ObservedBrokers, stops: &Stops<'_>) -> Verdict {
+    match (&observed.other_budget, &stops.obstacle) {
+        (Some(name), _) => {
+            let message = format!(
+                "The operator cannot block unsafe evictions, because the PodDisruptionBudget \
+                 {name} selects the brokers. Delete it."
+            );
+            ("False", "BudgetConflict", message)
+        }
+        (None, Some(obstacle)) => (
+            "False",
+            "StopUnsafe",
+            format!("Evictions wait, because {obstacle}."),
+        ),
+        (None, None) => healthy("Any one broker may stop."),
+    }
+}
+
+fn up_to_date(observed: &ObservedBrokers, stops: &Stops<'_>) -> Verdict {
+    let count = observed.outdated.len();
+    if count == 0 {
+        return healthy("No pod is waiting to be replaced.");
+    }
+    let waiting = (stops.obstacle.as_ref()).map(|it| format!(" The update waits, because {it}."));
+    let message = format!("Pods to replace: {count}.{}", waiting.unwrap_or_default());
+    ("False", "BrokersOutdated", message)
+}
+
+fn describe(observed: &ObservedBrokers, broker: &BrokerLoad) -> EventNote {
+    let id = broker.id;
+    let pod = observed
+        .pods
+        .iter()
+        .find(|it| pod::broker_id(it) == Some(id));
+    let problem = match (pod, broker.replicas) {
+        (Some(pod), _) => format!(
+            "(pod {}) is fenced: {}",
+            pod.name_any(),
+            cause(observed, pod)
+        ),
+        (None, 0) => {
+            format!("has no pod and no replicas; run `kubectl dmq brokers unregister {id}`")
+        }
+        (None, _) => format!("has no pod; bring it back, or run `kubectl dmq brokers drain {id}`"),
+    };
+    let copies = match (broker.replicas, broker.only_copies) {
+        (0, _) => String::new(),
+        (_, 0) => " It holds no last copy.".to_owned(),
+        (_, count) => format!(" Keep its volume; partitions whose last copy it may hold: {count}."),
+    };
+    EventNote {
+        pod: pod.map(|it| it.name_any()),
+        ..EventNote::warning(
+            Reason::from("BrokerDown"),
+            &format!("Broker {id} {problem}.{copies}"),
+        )
+    }
+}
+
+fn cause(observed: &ObservedBrokers, pod: &Pod) -> String {
+    let container = pod::container(pod);
+    let waiting = container.and_then(|it| it.state.as_ref()?.waiting.as_ref()?.reason.as_ref());
+    let exit = container.and_then(|it| {
+        let mut states = it.state.iter().chain(&it.last_state);
+        states.find_map(|state| state.terminated.as_ref()?.reason.as_ref())
+    });
+    let is_unscheduled = pod::condition(pod, "PodScheduled").is_some_and(|it| it.status == "False");
+    if let Some(node) = observed.lost_nodes.get(&pod.name_any()) {
+        format!("the pod or its volume is tied to the lost Kubernetes node {node}")
+    } else if pod::is_terminating(pod) {
+        STOPPING.to_owned()
+    } else if is_unscheduled {
+        "the pod cannot be scheduled".to_owned()
+    } else if pod::is_true(pod, "ContainersReady") {
+        "it is running, but sends no heartbeats".to_owned()
+    } else if let Some(reason) = exit {
+        format!("its container has exited ({reason})")
+    } else if let Some(reason) = waiting.filter(|it| *it != "ContainerCreating") {
+        format!("its container is waiting ({reason})")
+    } else {
+        STARTING.to_owned()
+    }
+}

@@ -1,0 +1,55 @@
+//! What a pod shows about its Kafka broker.
+
+use dmq_crd::names::{annotation, label};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt as _;
+
+/// Kubernetes' annotation for the main container of a pod. The default is the first.
+const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
+
+pub fn quorum(pod: &Pod) -> Option<&str> {
+    pod.labels().get(label::BROKER_OF).map(String::as_str)
+}
+
+/// Returns `None` if the annotation is not a number, or if it is missing and the pod has no ordinal.
+pub fn broker_id(pod: &Pod) -> Option<u32> {
+    let number = |text: Option<&String>| text.map_or(Some(0), |it| it.trim().parse::<u32>().ok());
+    let base = pod.annotations().get(annotation::BROKER_ID_BASE);
+    let ordinal = pod.labels().get(label::POD_INDEX);
+    base.or(ordinal)?;
+    number(base)?.checked_add(number(ordinal)?)
+}
+
+/// The value must be exact, because the budget selects on it.
+pub fn has_opted_in(pod: &Pod) -> bool {
+    (pod.labels().get(label::SAFE_STOP)).is_some_and(|it| it == "true")
+}
+
+pub fn is_terminating(pod: &Pod) -> bool {
+    pod.metadata.deletion_timestamp.is_some()
+}
+
+pub fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<&'a PodCondition> {
+    let all = pod.status.as_ref()?.conditions.as_ref()?;
+    all.iter().find(|it| it.type_ == type_)
+}
+
+pub fn is_true(pod: &Pod, type_: &str) -> bool {
+    condition(pod, type_).is_some_and(|it| it.status == "True")
+}
+
+/// Returns `None` unless the broker's container is running.
+pub fn started_at(pod: &Pod) -> Option<&Time> {
+    let running = container(pod)?.state.as_ref()?.running.as_ref()?;
+    running.started_at.as_ref()
+}
+
+pub(super) fn container(pod: &Pod) -> Option<&ContainerStatus> {
+    let containers = &pod.spec.as_ref()?.containers;
+    let named = pod.annotations().get(DEFAULT_CONTAINER);
+    let main = containers.iter().find(|it| Some(&it.name) == named);
+    let main = main.or(containers.first())?;
+    let statuses = pod.status.as_ref()?.container_statuses.as_ref()?;
+    statuses.iter().find(|it| it.name == main.name)
+}
