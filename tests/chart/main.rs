@@ -3,6 +3,8 @@
 //! regenerate the files in `tests/golden/chart`.
 #![allow(clippy::unwrap_used, reason = "test code")]
 
+mod kafka;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
@@ -123,6 +125,7 @@ fn charts_pass_strict_lint() {
             high.to_str().unwrap(),
         ],
         &["lint", "--strict", &chart("dmq-operator-crds")],
+        &["lint", "--strict", &chart("dmq-kafka")],
     ] {
         helm(arguments).unwrap();
     }
@@ -573,7 +576,7 @@ fn openshift_value_omits_user_ids_and_allows_owner_changes() {
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
 fn chart_versions_match_workspace_version() {
-    for name in ["dmq-operator", "dmq-operator-crds"] {
+    for name in ["dmq-operator", "dmq-operator-crds", "dmq-kafka"] {
         let path = Path::new(&chart(name)).join("Chart.yaml");
         let chart: Value = serde_yaml::from_str(&fs::read_to_string(path).unwrap()).unwrap();
         assert_eq!(

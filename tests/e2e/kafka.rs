@@ -2,6 +2,7 @@
 //! fails over, scales, replaces a member, restarts and rotates its certificates. No record may be
 //! lost, and no broker may restart or log a metadata fault.
 
+mod chart;
 #[path = "../kafka/driver.rs"]
 #[allow(dead_code, reason = "this test runs the driver only in a pod")]
 mod driver;

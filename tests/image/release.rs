@@ -82,6 +82,7 @@ fn assert_fails(result: anyhow::Result<String>, expected: &str) {
 fn check_assets(sandbox: &Sandbox) -> anyhow::Result<()> {
     let verified = sandbox.run("cd out/assets && LC_ALL=C sha256sum --check SHA256SUMS")?;
     let expected = [
+        format!("dmq-kafka-{VERSION}.tgz: OK"),
         format!("dmq-metadata-{VERSION}-linux-amd64.tar.gz: OK"),
         format!("dmq-metadata-{VERSION}-linux-arm64.tar.gz: OK"),
         format!("dmq-operator-{VERSION}.tgz: OK"),

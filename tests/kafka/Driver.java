@@ -31,6 +31,8 @@ public class Driver {
     static final ObjectMapper JSON = new ObjectMapper();
 
     static String brokers;
+    /** Apply to every client, but not to the tools. */
+    static final Map<String, String> clientConfigs = new HashMap<>();
     static Admin admin;
     static Load load;
     static final Map<String, Load> loads = new HashMap<>();
@@ -70,6 +72,7 @@ public class Driver {
     static String run(String[] words) throws Exception {
         switch (words[0]) {
             case "connect" -> admin = Admin.create(client("bootstrap.servers", brokers = words[1]));
+            case "client-config" -> clientConfigs.put(words[1], words[2]);
             case "tool" -> { return tool(words[1]); }
             case "produce" -> Clients.produce(words[1], words[2]);
             case "burst" ->
@@ -115,7 +118,7 @@ public class Driver {
 
     /** Returns the configuration of a client, with additional keys and values. */
     static Map<String, Object> client(String... pairs) {
-        Map<String, Object> config = new HashMap<>();
+        Map<String, Object> config = new HashMap<>(clientConfigs);
         config.put("bootstrap.servers", brokers);
         config.put("default.api.timeout.ms", String.valueOf(TIMEOUT.toMillis()));
         config.put("metadata.max.age.ms", "2000");

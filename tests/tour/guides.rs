@@ -39,8 +39,9 @@ const GUIDES: [&str; 12] = [
 
 /// These guides and the ones for Kubernetes are not part of the sequence. Those for Kafka need
 /// Java, so the `kafka` suite covers their settings instead.
-const OTHER_GUIDES: [&str; 7] = [
+const OTHER_GUIDES: [&str; 8] = [
     "kafka-brokers",
+    "kafka-chart",
     "migrate-kafka",
     "monitor",
     "rebuild-kafka",

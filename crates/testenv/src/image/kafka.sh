@@ -36,6 +36,11 @@ END
 launcher kafka-server-start.sh kafka.Kafka
 launcher kafka-storage.sh kafka.tools.StorageTool
 launcher kafka-topics.sh org.apache.kafka.tools.TopicCommand
+if grep -q org/apache/kafka/tools/ConfigCommand.class "$libs"/kafka-tools-[0-9]*.jar; then
+    launcher kafka-configs.sh org.apache.kafka.tools.ConfigCommand
+else
+    launcher kafka-configs.sh kafka.admin.ConfigCommand
+fi
 launcher kafka-console-producer.sh org.apache.kafka.tools.ConsoleProducer
 launcher kafka-console-consumer.sh org.apache.kafka.tools.consumer.ConsoleConsumer
 

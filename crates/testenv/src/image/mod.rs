@@ -42,7 +42,9 @@ pub fn all(contents: Contents) -> anyhow::Result<Vec<Archive>> {
         anyhow::Ok(archives)
     })?;
     if contents.with_kafka {
-        archives.push(kafka::archive(&store)?);
+        for (reference, version) in kafka::IMAGES {
+            archives.push(kafka::archive(&store, reference, version)?);
+        }
     }
     archives.sort_by(|a, b| a.reference.cmp(&b.reference));
     Ok(archives)

@@ -23,7 +23,7 @@ const IMAGES: [(&str, &[&str]); 2] = [
 ];
 
 /// The directory names under `charts`.
-const CHARTS: [&str; 2] = ["dmq-operator-crds", "dmq-operator"];
+const CHARTS: [&str; 3] = ["dmq-operator-crds", "dmq-operator", "dmq-kafka"];
 
 /// The directory of a packaged release with the files that users download.
 const ASSETS: &str = "assets";

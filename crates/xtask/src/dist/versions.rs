@@ -92,7 +92,7 @@ mod tests {
     #[test]
     fn other_version_or_registry_is_reported_for_each_file() {
         let findings = mismatches("99.0.0", REGISTRY).unwrap().join("\n");
-        assert_eq!(findings.matches("Chart.yaml: ").count(), 6, "{findings}");
+        assert_eq!(findings.matches("Chart.yaml: ").count(), 8, "{findings}");
         assert!(findings.contains("Dockerfile: ") && findings.contains("install.yaml: "));
         let findings = mismatches(VERSION, "example.org/x").unwrap().join("\n");
         assert_eq!(findings.matches("values.yaml: ").count(), 2, "{findings}");

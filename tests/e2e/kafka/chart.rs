@@ -1,0 +1,412 @@
+//! Installs the `dmq-kafka` chart with TLS and SCRAM, and operates it under `acks=all` load. The
+//! client is on a Kubernetes node's own network, and uses only the brokers' node ports.
+
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::Instant;
+
+use anyhow::{Context as _, anyhow, ensure};
+use dmq_harness::kube::{
+    Namespace, Operator, Quorum, chart, evict, get, helm, kubectl, kubectl_rejected, signal, until,
+};
+use dmq_harness::terminal::Shell;
+use serde_json::{Value, json};
+use tokio::runtime::Runtime;
+
+use super::driver::Driver;
+use super::pods::{CLIENT, IMAGE, apply_all, client, java, print_logs, wait_ready};
+use super::secret;
+
+/// Built by `cargo xtask images --with-kafka`.
+const OLDEST_IMAGE: &str = "localhost/kafka:oldest";
+const BROKERS: &str = "--selector=app.kubernetes.io/name=kafka";
+
+type Step = fn(&mut Release) -> anyhow::Result<()>;
+
+const STEPS: [(&str, Step); 5] = [
+    ("helm test, racks and sizes", check_installation),
+    ("changing a broker property", change_property),
+    (
+        "draining a node while another broker hangs",
+        drain_beside_a_hung_broker,
+    ),
+    ("scaling to 4 brokers and back", scale),
+    ("upgrading Kafka", upgrade_kafka),
+];
+
+struct Release {
+    quorum: Quorum,
+    shell: Shell,
+    driver: Driver,
+    runtime: Runtime,
+}
+
+#[test]
+#[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
+fn chart_fails_no_write_from_installation_to_removal() -> anyhow::Result<()> {
+    let _operator = Operator::install()?;
+    let (namespace, started) = (Namespace::new("e2e-chart")?, Instant::now());
+    let run = || {
+        let mut release = Release::install(namespace.name())?;
+        for (what, step) in STEPS {
+            println!("[{:4} s] {what}", started.elapsed().as_secs());
+            step(&mut release).with_context(|| format!("step failed: {what}"))?;
+            println!("longest write: {} ms", release.run(&["load-stall"])?);
+            release.run(&["load-verify"])?;
+        }
+        println!("all {} records are stored", release.run(&["load-finish"])?);
+        // No write could succeed meanwhile, so the load has ended.
+        restart_without_operator(&mut release)?;
+        uninstall(namespace.name())
+    };
+    run().inspect_err(|_| print_logs(namespace.name()))?;
+    namespace.passed();
+    Ok(())
+}
+
+impl Release {
+    fn install(ns: &str) -> anyhow::Result<Self> {
+        let (shell, runtime) = (Shell::new("")?, Runtime::new()?);
+        let internal =
+            "--output=jsonpath={.items[*].status.addresses[?(@.type=='InternalIP')].address}";
+        let addresses = kubectl(&["get", "nodes", internal])?;
+        let addresses: Vec<&str> = addresses.split(' ').collect();
+        shell.out(&format!(
+            "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kafka \
+             -keyout tls.key -out tls.crt -addext \
+             'subjectAltName=DNS:kafka.{ns}.svc,DNS:*.kafka-brokers.{ns}.svc,IP:{}' && \
+             kubectl create secret generic tls -n {ns} --from-file=tls.key --from-file=tls.crt \
+             --from-file=ca.crt=tls.crt",
+            addresses.join(",IP:")
+        ))?;
+        let small = |memory| json!({"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"memory": memory}});
+        let values = json!({
+            "image": OLDEST_IMAGE, "resources": small("1Gi"), "quorum": {"pod": {"resources": small("512Mi")}},
+            "tls": {"secretName": "tls"}, "scram": {"enabled": true}, "external": {"enabled": true},
+        });
+        let file = shell.dir().join("values.json");
+        std::fs::write(&file, values.to_string())?;
+        let values = format!("--values={}", file.display());
+        let chart = chart("dmq-kafka");
+        println!(
+            "{}",
+            helm(&[
+                "install",
+                "kafka",
+                &chart,
+                "-n",
+                ns,
+                &values,
+                "--timeout=8m"
+            ])?
+        );
+
+        let mut objects = client(&Value::Null);
+        objects[1]["spec"]["hostNetwork"] = json!(true);
+        apply_all(ns, &objects)?;
+        wait_ready(ns, CLIENT)?;
+        let driver = runtime.block_on(async { Driver::spawn(java(ns), shell.dir()) })?;
+        let quorum = Quorum::named(ns, "kafka-meta");
+        let mut release = Self {
+            quorum,
+            shell,
+            driver,
+            runtime,
+        };
+        release.settle(3)?;
+        release.start_load(addresses[0])?;
+        Ok(release)
+    }
+
+    fn start_load(&mut self, address: &str) -> anyhow::Result<()> {
+        let password = secret(&self.quorum, "kafka-passwords", "admin")?;
+        let login = format!(
+            "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"admin\" \
+             password=\"{password}\";"
+        );
+        for (key, value) in [
+            ("security.protocol", "SASL_SSL"),
+            ("sasl.mechanism", "SCRAM-SHA-512"),
+            ("sasl.jaas.config", &login),
+            ("ssl.truststore.type", "PEM"),
+            (
+                "ssl.truststore.certificates",
+                &secret(&self.quorum, "tls", "ca.crt")?,
+            ),
+        ] {
+            self.run(&["client-config", key, value])?;
+        }
+        self.run(&[
+            "connect",
+            &format!("{address}:31090,{address}:31091,{address}:31092"),
+        ])?;
+        self.plugin("topics create load --replica-assignment 0:1:2,1:2:0,2:0:1")?;
+        // This must not block any of the restarts.
+        self.plugin("topics create single --replica-assignment 2")?;
+        // A write fails after Kafka's default time.
+        self.run(&["load-start", "load", "delivery.timeout.ms=120000"])?;
+        self.run(&["load-progress"]).map(drop)
+    }
+
+    fn run(&mut self, words: &[&str]) -> anyhow::Result<String> {
+        let response = self.runtime.block_on(self.driver.run(words, || Ok(())))?;
+        response.map_err(|error| anyhow!("{} failed: {error}", words[0]))
+    }
+
+    fn plugin(&self, arguments: &str) -> anyhow::Result<String> {
+        let ns = self.quorum.namespace();
+        self.shell
+            .out(&format!("kubectl dmq {arguments} -q kafka-meta -n {ns}"))
+    }
+
+    fn upgrade(&self, value: &str) -> anyhow::Result<String> {
+        let (chart, ns) = (chart("dmq-kafka"), self.quorum.namespace());
+        helm(&[
+            "upgrade",
+            "kafka",
+            &chart,
+            "-n",
+            ns,
+            "--reuse-values",
+            "--set",
+            value,
+        ])
+    }
+
+    fn pods(&self) -> anyhow::Result<Vec<Value>> {
+        let mut list = get(&["pods", "-n", self.quorum.namespace(), BROKERS])?;
+        Ok(serde_json::from_value(list["items"].take())?)
+    }
+
+    fn wait_condition(&self, type_: &str, status: &str, part: &str) -> anyhow::Result<()> {
+        until(&format!("{type_} is {status}, with `{part}`"), || {
+            let all = self.quorum.status()?;
+            let found = Quorum::condition(&all, type_);
+            ensure!(
+                found.is_some_and(|it| it.0 == status && it.2.contains(part)),
+                "{found:?}"
+            );
+            Ok(Some(()))
+        })
+    }
+
+    /// Waits until all pods are up to date and Ready, and fails if two were ever unready at once.
+    fn roll(&self) -> anyhow::Result<()> {
+        let (ns, mut most) = (self.quorum.namespace(), 0);
+        for updated in 1..=3 {
+            until(&format!("{updated} pods are updated"), || {
+                let set = get(&["statefulset", "kafka", "-n", ns])?;
+                let count = |name: &str| set["status"][name].as_u64().unwrap_or(0);
+                most = most.max(3 - count("readyReplicas"));
+                let is_current =
+                    set["status"]["observedGeneration"] == set["metadata"]["generation"];
+                Ok((is_current && count("updatedReplicas") >= updated).then_some(()))
+            })?;
+        }
+        ensure!(most <= 1, "{most} brokers were unready at once");
+        self.settle(3)
+    }
+
+    fn settle(&self, replicas: usize) -> anyhow::Result<()> {
+        for id in 0..replicas {
+            wait_ready(self.quorum.namespace(), &format!("kafka-{id}"))?;
+        }
+        self.wait_condition("BrokersUpToDate", "True", "")?;
+        self.wait_condition("BrokersSafeToStop", "True", "")
+    }
+}
+
+fn check_installation(release: &mut Release) -> anyhow::Result<()> {
+    helm(&["test", "kafka", "-n", release.quorum.namespace()])?;
+    let printed = until("the controller has the brokers' sizes", || {
+        let printed = release.plugin("brokers list")?;
+        let sizes = printed.split_whitespace().filter(|it| it.ends_with('B'));
+        ensure!(sizes.count() == 6, "{printed}");
+        Ok(Some(printed))
+    })?;
+    for pod in release.pods()? {
+        let node = get(&["node", text(&pod["spec"]["nodeName"])?])?;
+        let zone = text(&node["metadata"]["labels"]["topology.kubernetes.io/zone"])?;
+        let host = format!("{}.", text(&pod["metadata"]["name"])?);
+        let mut row = printed
+            .lines()
+            .filter(|it| it.contains(&host))
+            .flat_map(str::split_whitespace);
+        ensure!(
+            row.any(|it| it == zone),
+            "{host} is not in {zone}:\n{printed}"
+        );
+    }
+    Ok(())
+}
+
+fn change_property(release: &mut Release) -> anyhow::Result<()> {
+    release.upgrade(r"properties.log\.retention\.hours=72")?;
+    release.roll()?;
+    let log = kubectl(&["logs", "kafka-0", "-n", release.quorum.namespace()])?;
+    ensure!(log.contains("log.retention.hours = 72"));
+    // The controller itself would wait for five minutes.
+    until("the preferred leaders are back", || {
+        let topic: Value = serde_json::from_str(&release.plugin("topics get load -o json")?)?;
+        let mut rows = topic["partitions"]
+            .as_array()
+            .context("no partitions")?
+            .iter();
+        Ok(rows
+            .all(|it| it["leaderId"] == it["replicas"][0])
+            .then_some(()))
+    })
+}
+
+fn drain_beside_a_hung_broker(release: &mut Release) -> anyhow::Result<()> {
+    let (quorum, pods) = (&release.quorum, release.pods()?);
+    let ns = quorum.namespace();
+    let node_of = |pod: &Value| pod["spec"]["nodeName"].clone();
+    let taken = [
+        node_of(&get(&["pod", CLIENT, "-n", ns])?),
+        node_of(&pods[1]),
+    ];
+    let other = pods.iter().find(|it| !taken.contains(&node_of(it)));
+    let other = other.context("the brokers are not spread")?;
+    let (node, name) = (
+        text(&other["spec"]["nodeName"])?,
+        text(&other["metadata"]["name"])?,
+    );
+    signal(quorum, "kafka-1", "STOP")?;
+    release.wait_condition("BrokerPodsHealthy", "False", "(pod kafka-1) is fenced")?;
+    release.wait_condition("BrokersSafeToStop", "False", "(pod kafka-1)")?;
+    let drain = |timeout| {
+        [
+            "drain",
+            node,
+            "--delete-emptydir-data",
+            "--pod-selector=app.kubernetes.io/name=kafka",
+            timeout,
+        ]
+    };
+    let error = kubectl_rejected(&drain("--timeout=10s"));
+    kubectl(&["uncordon", node])?;
+    let error = error?;
+    ensure!(error.contains("disruption budget"), "{error}");
+    let metadata = &get(&["pod", name, "-n", ns])?["metadata"];
+    ensure!(metadata["uid"] == other["metadata"]["uid"] && metadata["deletionTimestamp"].is_null());
+
+    until("the hung broker is evicted", || {
+        evict(ns, "kafka-1").map(Some)
+    })?;
+    signal(quorum, "kafka-1", "CONT")?;
+    let drained = kubectl(&drain("--timeout=4m"));
+    kubectl(&["uncordon", node]).and(drained)?;
+    release.settle(3)?;
+    quorum
+        .wait_described(&["BrokerDown", "(pod kafka-1) is fenced"])
+        .map(drop)
+}
+
+fn scale(release: &mut Release) -> anyhow::Result<()> {
+    release.upgrade("replicas=4")?;
+    release.settle(4)?;
+    release.plugin("topics create late --replica-assignment 3:0:1")?;
+    release.run(&["produce", "late", "a"])?;
+    until("the operator knows of the replica", || {
+        let budget = get(&[
+            "pdb",
+            "kafka-meta-safe-stop",
+            "-n",
+            release.quorum.namespace(),
+        ])?;
+        let used = &budget["metadata"]["annotations"]["dmq.io/brokers-with-replicas"];
+        Ok((used == "0,1,2,3").then_some(()))
+    })?;
+    let error = release
+        .upgrade("replicas=3")
+        .err()
+        .context("a broker with replicas was removed")?;
+    ensure!(
+        error.to_string().contains("kubectl dmq brokers drain 3"),
+        "{error}"
+    );
+    release.plugin("brokers drain 3 --yes --max-disk-percent 100")?;
+    until("the scale-down is accepted", || {
+        release.upgrade("replicas=3").map(Some)
+    })?;
+    release.wait_condition("BrokerPodsHealthy", "False", "Broker 3 has no pod")?;
+    release.plugin("brokers unregister 3")?;
+    release.wait_condition("BrokerPodsHealthy", "True", "")?;
+    ensure!(release.run(&["consume", "late", "read_uncommitted"])? == "a");
+    Ok(())
+}
+
+fn upgrade_kafka(release: &mut Release) -> anyhow::Result<()> {
+    release.upgrade(&format!("image={IMAGE}"))?;
+    release.roll()?;
+    let pods = release.pods()?;
+    let images: BTreeSet<_> = pods
+        .iter()
+        .map(|it| it["spec"]["containers"][0]["image"].as_str())
+        .collect();
+    ensure!(images == [Some(IMAGE)].into(), "{images:?}");
+    Ok(())
+}
+
+fn restart_without_operator(release: &mut Release) -> anyhow::Result<()> {
+    let ns = release.quorum.namespace().to_owned();
+    let operator = |replicas| {
+        kubectl(&[
+            "scale",
+            "deployment/dmq-operator",
+            "-n",
+            Operator::NAMESPACE,
+            replicas,
+        ])
+    };
+    operator("--replicas=0")?;
+    until("the operator is missed", || {
+        Ok(release
+            .plugin("status")?
+            .contains("No operator is running")
+            .then_some(()))
+    })?;
+    kubectl(&["delete", "pods", "-n", &ns, BROKERS])?;
+    until("the closed gates are named", || {
+        let printed = release.plugin("status")?;
+        ensure!(
+            printed.matches("The readiness gate of pod").count() == 3,
+            "{printed}"
+        );
+        Ok(Some(()))
+    })?;
+    // It connects through the bootstrap Service.
+    helm(&["test", "kafka", "-n", &ns])?;
+    release.run(&["load-verify"])?;
+    operator("--replicas=2")?;
+    release.settle(3)
+}
+
+/// Without a controller, a broker would wait until it is killed.
+fn uninstall(ns: &str) -> anyhow::Result<()> {
+    thread::scope(|scope| {
+        let logs = ["kafka-0", "kafka-1", "kafka-2"]
+            .map(|pod| scope.spawn(move || kubectl(&["logs", "--follow", pod, "-n", ns])));
+        helm(&["uninstall", "kafka", "-n", ns])?;
+        for log in logs {
+            let log = log.join().map_err(|_| anyhow!("kubectl logs panicked"))??;
+            ensure!(
+                log.contains("from SHUTTING_DOWN to SHUTDOWN"),
+                "a broker was killed"
+            );
+        }
+        anyhow::Ok(())
+    })?;
+    until("the quorum is gone", || {
+        Ok(kubectl(&["get", "dmqmc,pdb", "-n", ns, "-o", "name"])?
+            .is_empty()
+            .then_some(()))
+    })
+}
+
+fn text(value: &Value) -> anyhow::Result<&str> {
+    value
+        .as_str()
+        .with_context(|| format!("{value} is not a string"))
+}
