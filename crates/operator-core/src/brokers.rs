@@ -36,7 +36,7 @@ pub struct ObservedBrokers {
     pub outdated: BTreeSet<String>,
     /// The names of the pods that have yet to get the label with which that template opts in.
     pub unlabelled: BTreeSet<String>,
-    /// The failed Kubernetes node that a pod or its volume is tied to, by the pod's name.
+    /// The failed Kubernetes node or zone that a pod or its volume is tied to, by the pod's name.
     pub lost_nodes: BTreeMap<String, String>,
     /// A PodDisruptionBudget of the user's that selects one of the pods.
     pub other_budget: Option<String>,

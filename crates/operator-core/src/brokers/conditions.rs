@@ -17,10 +17,13 @@ pub const CONDITIONS: [&str; 3] = [
 ];
 /// The most brokers that a condition names.
 const NAMED_MAX: usize = 10;
-const STOPPING: &str = "the pod is stopping";
-const STARTING: &str = "it is starting, or does not respond";
-/// These causes are part of every restart, and deserve no warning.
-const ROUTINE: [&str; 2] = [STOPPING, STARTING];
+
+/// Why the broker in a pod is fenced.
+enum Cause {
+    /// This is part of every restart, and deserves no warning.
+    Restart(&'static str),
+    Fault(String),
+}
 
 /// A condition's status, reason and message.
 type Verdict = (&'static str, &'static str, String);
@@ -35,8 +38,8 @@ pub fn conditions(
     let last_of = |type_: &str| last.iter().find(|it| it.type_ == type_);
     let load = observed.controller.iter().flat_map(|it| &it.load);
     let down = load.filter(|it| it.fenced).take(NAMED_MAX);
-    let mut events: Vec<EventNote> = down.map(|it| describe(observed, it)).collect();
-    let notes: Vec<&str> = events.iter().map(|it| it.note.as_str()).collect();
+    let down: Vec<_> = down.map(|it| describe(observed, it)).collect();
+    let notes: Vec<&str> = down.iter().map(|it| it.0.note.as_str()).collect();
     let pods = match observed.controller {
         None => (
             "Unknown",
@@ -68,9 +71,9 @@ pub fn conditions(
             })
         });
     let before = last_of(BROKER_PODS_HEALTHY);
-    events.retain(|event| !ROUTINE.iter().any(|it| event.note.contains(it)));
-    events.retain(|event| before.is_none_or(|it| !it.message.contains(&event.note)));
-    (conditions.collect(), events)
+    let faults = (down.into_iter()).filter_map(|(event, is_fault)| is_fault.then_some(event));
+    let events = faults.filter(|event| before.is_none_or(|it| !it.message.contains(&event.note)));
+    (conditions.collect(), events.collect())
 }
 
 fn healthy(message: &str) -> Verdict {
@@ -105,18 +108,17 @@ fn up_to_date(observed: &ObservedBrokers, stops: &Stops<'_>) -> Verdict {
     ("False", "BrokersOutdated", message)
 }
 
-fn describe(observed: &ObservedBrokers, broker: &BrokerLoad) -> EventNote {
+/// Returns the event for a fenced broker, and whether a fault is the cause.
+fn describe(observed: &ObservedBrokers, broker: &BrokerLoad) -> (EventNote, bool) {
     let id = broker.id;
     let pod = observed
         .pods
         .iter()
         .find(|it| pod::broker_id(it) == Some(id));
-    let problem = match (pod, broker.replicas) {
-        (Some(pod), _) => format!(
-            "(pod {}) is fenced: {}",
-            pod.name_any(),
-            cause(observed, pod)
-        ),
+    let found = pod.map(|it| (it.name_any(), cause(observed, it)));
+    let problem = match (&found, broker.replicas) {
+        (Some((name, Cause::Restart(why))), _) => format!("(pod {name}) is fenced: {why}"),
+        (Some((name, Cause::Fault(why))), _) => format!("(pod {name}) is fenced: {why}"),
         (None, 0) => {
             format!("has no pod and no replicas; run `kubectl dmq brokers unregister {id}`")
         }
@@ -127,16 +129,17 @@ fn describe(observed: &ObservedBrokers, broker: &BrokerLoad) -> EventNote {
         (_, 0) => " It holds no last copy.".to_owned(),
         (_, count) => format!(" Keep its volume; partitions whose last copy it may hold: {count}."),
     };
-    EventNote {
+    let event = EventNote {
         pod: pod.map(|it| it.name_any()),
         ..EventNote::warning(
             Reason::from("BrokerDown"),
             &format!("Broker {id} {problem}.{copies}"),
         )
-    }
+    };
+    (event, !matches!(found, Some((_, Cause::Restart(_)))))
 }
 
-fn cause(observed: &ObservedBrokers, pod: &Pod) -> String {
+fn cause(observed: &ObservedBrokers, pod: &Pod) -> Cause {
     let container = pod::container(pod);
     let waiting = container.and_then(|it| it.state.as_ref()?.waiting.as_ref()?.reason.as_ref());
     let exit = container.and_then(|it| {
@@ -144,10 +147,10 @@ fn cause(observed: &ObservedBrokers, pod: &Pod) -> String {
         states.find_map(|state| state.terminated.as_ref()?.reason.as_ref())
     });
     let is_unscheduled = pod::condition(pod, "PodScheduled").is_some_and(|it| it.status == "False");
-    if let Some(node) = observed.lost_nodes.get(&pod.name_any()) {
-        format!("the pod or its volume is tied to the lost Kubernetes node {node}")
+    let fault = if let Some(node) = observed.lost_nodes.get(&pod.name_any()) {
+        format!("the pod or its volume is tied to the lost Kubernetes node or zone {node}")
     } else if pod::is_terminating(pod) {
-        STOPPING.to_owned()
+        return Cause::Restart("the pod is stopping");
     } else if is_unscheduled {
         "the pod cannot be scheduled".to_owned()
     } else if pod::is_true(pod, "ContainersReady") {
@@ -157,6 +160,7 @@ fn cause(observed: &ObservedBrokers, pod: &Pod) -> String {
     } else if let Some(reason) = waiting.filter(|it| *it != "ContainerCreating") {
         format!("its container is waiting ({reason})")
     } else {
-        STARTING.to_owned()
-    }
+        return Cause::Restart("it is starting, or does not respond");
+    };
+    Cause::Fault(fault)
 }

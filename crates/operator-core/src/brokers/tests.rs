@@ -77,7 +77,11 @@ impl ObservedBrokers {
     }
 
     fn budget(&self) -> Value {
-        json!(budget(&cluster(), self, &Stops::decide(self)))
+        self.budget_at(0)
+    }
+
+    fn budget_at(&self, now: i64) -> Value {
+        json!(budget(&cluster(), self, &Stops::decide(self), at(now).0))
     }
 
     fn next(&self) -> String {
@@ -108,15 +112,22 @@ fn check(change: impl Fn(&mut ObservedBrokers), obstacle: &str, broken: &[u32], 
         found.contains(obstacle) && found.is_empty() == obstacle.is_empty(),
         "{found}"
     );
-    let spec = &observed.budget()["spec"];
-    let names: Vec<_> = broken.iter().map(|id| format!("kafka-{id}")).collect();
-    let excluded = &spec["selector"]["matchExpressions"][0]["values"];
-    assert_eq!(*excluded, json!((!names.is_empty()).then_some(names)));
-    let covered = observed.pods.len() - broken.len();
-    assert_eq!(
-        spec["minAvailable"],
-        covered - usize::from(obstacle.is_empty())
-    );
+    let mut exempted = BTreeSet::new();
+    for now in 0..60 {
+        let spec = &observed.budget_at(now)["spec"];
+        let names = spec["selector"]["matchExpressions"][0]["values"].as_array();
+        let names = names.map_or(&[][..], Vec::as_slice);
+        exempted.extend(names.iter().map(|it| it.as_str().unwrap().to_owned()));
+        // The operator may leave at any time, and then all pods may recover.
+        let evictable = observed.pods.len() as u64 - spec["minAvailable"].as_u64().unwrap();
+        assert_eq!(names.len(), broken.len().min(1));
+        assert_eq!(
+            evictable,
+            u64::from(obstacle.is_empty() || !broken.is_empty())
+        );
+    }
+    let names = broken.iter().map(|id| format!("kafka-{id}"));
+    assert_eq!(exempted, names.collect());
     assert_eq!(observed.next(), next);
 }
 
@@ -156,6 +167,12 @@ fn broken_broker_blocks_the_others_and_is_replaced_first() {
         it.view().post_restart.entry(1).or_default().is_quarantined = true;
     };
     check(quarantine, "is sick", &[1], "delete 1");
+}
+
+#[test]
+fn budget_from_a_cold_start_protects_all_brokers_but_one() {
+    let stop_all = |it: &mut ObservedBrokers| (0..3).for_each(|id| it.fence(id));
+    check(stop_all, "is down", &[0, 1, 2], "delete 0");
 }
 
 #[test]
@@ -290,5 +307,5 @@ fn fenced_broker_causes_one_event_with_its_pod_cause_and_last_copies() {
     observed
         .lost_nodes
         .insert("kafka-1".to_owned(), "n1".to_owned());
-    assert!(observed.report(&last)[0].contains("lost Kubernetes node n1"));
+    assert!(observed.report(&last)[0].contains("lost Kubernetes node or zone n1"));
 }

@@ -11,7 +11,8 @@ use kube::api::ListParams;
 use kube::core::{Selector, SelectorExt as _};
 use kube::{Api, Client, ResourceExt as _};
 
-use super::k8s_nodes::why_not_ready;
+use super::k8s_nodes::{LISTED_MAX, why_not_ready};
+use super::volumes::pinned_labels;
 use crate::brokers::{ControllerView, ObservedBrokers, pod};
 use crate::error::{Error, ErrorContext as _};
 use crate::member_client::{MemberClient, RequestError};
@@ -148,39 +149,34 @@ fn wanted_revision(set: &StatefulSet) -> Option<&String> {
         .filter(|_| is_current && is_ours)
 }
 
-/// Returns the Kubernetes node of the pod or its volume, if it is known to be gone or not ready.
+/// Returns the Kubernetes node or zone of the pod or its volume, if it is known to be gone or not
+/// ready.
 async fn lost_node(client: &Client, namespace: &str, pod: &Pod) -> Option<String> {
-    let name = match &pod.spec.as_ref()?.node_name {
-        Some(name) => name.clone(),
-        None => volume_host(client, namespace, pod).await?,
-    };
-    let node = Api::<Node>::all(client.clone()).get_opt(&name).await.ok()?;
-    node.is_none_or(|it| why_not_ready(&it).is_some())
-        .then_some(name)
+    let nodes: Api<Node> = Api::all(client.clone());
+    let is_lost = |node: &Node| why_not_ready(node).is_some();
+    if let Some(name) = &pod.spec.as_ref()?.node_name {
+        let node = nodes.get_opt(name).await.ok()?;
+        return node.iter().all(is_lost).then(|| name.clone());
+    }
+    // Storage drivers pin volumes with labels of their own, and a hostname need not be a node's name.
+    let volume = volume(client, namespace, pod).await?;
+    for (key, value) in pinned_labels(&volume) {
+        let params = ListParams::default().labels(&format!("{key}={value}"));
+        let found = nodes.list(&params.limit(LISTED_MAX)).await.ok()?;
+        if found.iter().all(is_lost) {
+            return Some(value.to_owned());
+        }
+    }
+    None
 }
 
-async fn volume_host(client: &Client, namespace: &str, pod: &Pod) -> Option<String> {
+async fn volume(client: &Client, namespace: &str, pod: &Pod) -> Option<PersistentVolume> {
     let mut volumes = pod.spec.as_ref()?.volumes.iter().flatten();
     let claim = volumes.find_map(|it| it.persistent_volume_claim.as_ref())?;
+    // The operator may list PVCs, but not get them.
     let only = ListParams::default().fields(&format!("metadata.name={}", claim.claim_name));
     let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), namespace);
-    let name = claims
-        .list(&only)
-        .await
-        .ok()?
-        .items
-        .pop()?
-        .spec?
-        .volume_name?;
-    let volume = Api::<PersistentVolume>::all(client.clone())
-        .get(&name)
-        .await
-        .ok()?;
-    let terms = volume.spec?.node_affinity?.required?.node_selector_terms;
-    let mut rules = terms
-        .into_iter()
-        .filter_map(|it| it.match_expressions)
-        .flatten();
-    let host = rules.find(|it| it.key == "kubernetes.io/hostname" && it.operator == "In")?;
-    host.values.filter(|it| it.len() == 1)?.pop()
+    let claim = claims.list(&only).await.ok()?.items.pop()?;
+    let name = claim.spec?.volume_name?;
+    Api::all(client.clone()).get(&name).await.ok()
 }

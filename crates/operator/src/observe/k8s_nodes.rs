@@ -20,7 +20,7 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 /// `spec.unschedulable`.
 const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 /// Maximum number of Kubernetes nodes to list. Finding one schedulable node is enough.
-const LISTED_MAX: u32 = 200;
+pub(super) const LISTED_MAX: u32 = 200;
 
 /// Kubernetes nodes by name. `None` means that the node no longer exists.
 pub(super) type K8sNodes = BTreeMap<String, Option<Node>>;

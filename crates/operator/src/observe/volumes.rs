@@ -71,17 +71,22 @@ fn required_affinity(volume: &PersistentVolume) -> Option<&NodeSelector> {
     affinity.required.as_ref()
 }
 
-/// Returns the label values that pin a volume, taken from its single-valued `In` requirements.
-fn pinned_values(volume: &PersistentVolume) -> Vec<String> {
+/// Returns the node labels that pin a volume, taken from its single-valued `In` requirements.
+pub(super) fn pinned_labels(volume: &PersistentVolume) -> Vec<(&str, &str)> {
     let terms = required_affinity(volume)
         .into_iter()
         .flat_map(|required| &required.node_selector_terms);
     let rules = terms.flat_map(|term| term.match_expressions.iter().flatten());
     let single = rules.filter_map(|rule| match rule.values.as_deref() {
-        Some([only]) if rule.operator == "In" => Some(only.clone()),
+        Some([only]) if rule.operator == "In" => Some((rule.key.as_str(), only.as_str())),
         _ => None,
     });
     single.collect()
+}
+
+fn pinned_values(volume: &PersistentVolume) -> Vec<String> {
+    let labels = pinned_labels(volume).into_iter();
+    labels.map(|(_, value)| value.to_owned()).collect()
 }
 
 #[cfg(test)]

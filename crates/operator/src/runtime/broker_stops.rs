@@ -87,9 +87,8 @@ async fn reconcile(
         observe::brokers::complete(&context.client, cluster, controller, &mut observed).await?;
     let stops = Stops::decide(&observed);
     report(context, cluster, &observed, &stops).await;
-    actor
-        .set_budget(brokers::budget(cluster, &observed, &stops), budget)
-        .await?;
+    let wanted = brokers::budget(cluster, &observed, &stops, Timestamp::now());
+    actor.set_budget(wanted, budget).await?;
     actor.prepare_starts(&observed).await?;
     actor.label_pods(&observed).await?;
     if cluster.spec.suspend || cluster.is_plan_only() {
