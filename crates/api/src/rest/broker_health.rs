@@ -104,8 +104,10 @@ pub enum FindingKind {
     DiskUsage,
     /// Partitions that lack a leader or in-sync replicas.
     Partitions,
-    /// Unclean elections.
+    /// What delays an unclean election, or makes it less safe.
     Elections,
+    /// Unclean elections that have happened recently.
+    UncleanElection,
     /// A `min.insync.replicas` that is, or may have been, lowered.
     MinIsr,
     /// Jobs, reassignments, cordons and throttles.

@@ -92,8 +92,7 @@ pub fn finding_events(last: Option<&Status>, health: &BrokerHealth) -> Vec<Event
             FindingKind::BrokerQuarantined => "BrokerQuarantined",
             FindingKind::BrokerOnProbation => "BrokerOnProbation",
             FindingKind::BrokerSuspected => "BrokerSuspected",
-            // The other findings of this kind are about elections that have not happened.
-            FindingKind::Elections if finding.message.starts_with("recent") => "UncleanElection",
+            FindingKind::UncleanElection => "UncleanElection",
             _ => return None,
         };
         let text = tidy(&finding.message);
@@ -154,13 +153,13 @@ mod tests {
     #[test]
     fn each_unclean_election_causes_one_event() {
         let mut health = BrokerHealth::default();
-        for (message, count) in [
-            ("unclean elections do not compare the replicas' logs", 0),
-            ("recent unclean leader elections: 1", 1),
-            ("recent unclean leader elections: 2", 1),
+        for (kind, message, count) in [
+            (FindingKind::Elections, "logs are not compared", 0),
+            (FindingKind::UncleanElection, "unclean elections: 1", 1),
+            (FindingKind::UncleanElection, "unclean elections: 2", 1),
         ] {
             let before = stored(&health);
-            health.warnings = vec![FindingKind::Elections.finding(message, "")];
+            health.warnings = vec![kind.finding(message, "")];
             assert_eq!(finding_events(Some(&before), &health).len(), count);
             assert!(finding_events(Some(&stored(&health)), &health).is_empty());
         }

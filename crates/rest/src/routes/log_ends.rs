@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::broker_health::FindingKind::Elections;
+use dmq_api::rest::broker_health::FindingKind::{Elections, UncleanElection};
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_api::rest::log_ends::{LogEndList, ReplicaLogEnd};
 use dmq_api::rest::query::Consistency;
@@ -180,7 +180,9 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
             Some(_) => format!("partitions list --topic {topic}"),
             None => "partitions list".to_owned(),
         };
-        health.warnings.push(Elections.finding(message, command));
+        health
+            .warnings
+            .push(UncleanElection.finding(message, command));
     }
 }
 
