@@ -1,8 +1,8 @@
 //! The conditions and events that name the brokers' pods.
 
 use dmq_api::rest::plans::BrokerLoad;
-use dmq_crd::Reason;
 use dmq_crd::condition::{BROKER_PODS_HEALTHY, BROKERS_SAFE_TO_STOP, BROKERS_UP_TO_DATE};
+use dmq_crd::{DmqMetadataCluster, Reason};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt as _;
@@ -30,6 +30,7 @@ type Verdict = (&'static str, &'static str, String);
 
 /// Returns the next conditions, and a warning for each broker whose problem `last` does not have.
 pub fn conditions(
+    cluster: &DmqMetadataCluster,
     observed: &ObservedBrokers,
     stops: &Stops<'_>,
     last: &[Condition],
@@ -38,7 +39,7 @@ pub fn conditions(
     let last_of = |type_: &str| last.iter().find(|it| it.type_ == type_);
     let load = observed.controller.iter().flat_map(|it| &it.load);
     let down = load.filter(|it| it.fenced).take(NAMED_MAX);
-    let down: Vec<_> = down.map(|it| describe(observed, it)).collect();
+    let down: Vec<_> = down.map(|it| describe(cluster, observed, it)).collect();
     let notes: Vec<&str> = down.iter().map(|it| it.0.note.as_str()).collect();
     let pods = match observed.controller {
         None => (
@@ -109,23 +110,38 @@ fn up_to_date(observed: &ObservedBrokers, stops: &Stops<'_>) -> Verdict {
 }
 
 /// Returns the event for a fenced broker, and whether a fault is the cause.
-fn describe(observed: &ObservedBrokers, broker: &BrokerLoad) -> (EventNote, bool) {
+fn describe(
+    cluster: &DmqMetadataCluster,
+    observed: &ObservedBrokers,
+    broker: &BrokerLoad,
+) -> (EventNote, bool) {
     let id = broker.id;
     let pod = observed
         .pods
         .iter()
         .find(|it| pod::broker_id(it) == Some(id));
+    let target = format!(
+        "{id} -q {} -n {}",
+        cluster.instance(),
+        cluster.in_namespace()
+    );
     let found = pod.map(|it| (it.name_any(), cause(observed, it)));
     let problem = match (&found, broker.replicas) {
         (Some((name, Cause::Restart(why))), _) => format!("(pod {name}) is fenced: {why}"),
         (Some((name, Cause::Fault(why))), _) => format!("(pod {name}) is fenced: {why}"),
         (None, 0) => {
-            format!("has no pod and no replicas; run `kubectl dmq brokers unregister {id}`")
+            format!("has no pod and no replicas; run `kubectl dmq brokers unregister {target}`")
         }
-        (None, _) => format!("has no pod; bring it back, or run `kubectl dmq brokers drain {id}`"),
+        (None, _) => {
+            format!("has no pod; bring it back, or run `kubectl dmq brokers drain {target}`")
+        }
     };
+    // The controller counts the copies on fenced brokers too.
+    let mut load = observed.controller.iter().flat_map(|it| &it.load);
+    let is_other_down = load.any(|it| it.id != id && it.fenced && it.replicas > 0);
     let copies = match (broker.replicas, broker.only_copies) {
         (0, _) => String::new(),
+        (_, 0) if is_other_down => " Keep its volume; other copies are down too.".to_owned(),
         (_, 0) => " It holds no last copy.".to_owned(),
         (_, count) => format!(" Keep its volume; partitions whose last copy it may hold: {count}."),
     };

@@ -45,6 +45,12 @@ pub fn started_at(pod: &Pod) -> Option<&Time> {
     running.started_at.as_ref()
 }
 
+/// Whether the broker's container has never started, or is waiting to, as in a crash loop.
+pub(super) fn cannot_start(pod: &Pod) -> bool {
+    let state = container(pod).and_then(|it| it.state.as_ref());
+    state.is_none_or(|it| it.waiting.is_some())
+}
+
 pub(super) fn container(pod: &Pod) -> Option<&ContainerStatus> {
     let containers = &pod.spec.as_ref()?.containers;
     let named = pod.annotations().get(DEFAULT_CONTAINER);

@@ -51,6 +51,10 @@ impl<'a> Stops<'a> {
         let is_alone = troubled.count() == 1;
         let is_spare = |pod| view.is_some_and(|it| objection(it, pod).is_none());
         let is_any_down = pods.iter().any(|it| it.1 == State::Down);
+        // The update may be what broke that pod. Another would then recover if it was left alone,
+        // but not if it was replaced.
+        let is_update_suspect = (pods.iter())
+            .any(|it| it.1 == State::Down && !observed.outdated.contains(&it.0.name_any()));
         let (mut broken, mut replaceable) = (Vec::new(), Vec::new());
         for &(pod, state) in &pods {
             let (is_broken, is_replaceable) = match state {
@@ -60,7 +64,8 @@ impl<'a> Stops<'a> {
                 _ => (false, false),
             };
             broken.extend(is_broken.then_some(pod));
-            replaceable.extend(is_replaceable.then_some(pod));
+            let is_held = is_update_suspect && !pod::cannot_start(pod);
+            replaceable.extend((is_replaceable && !is_held).then_some(pod));
         }
         Self {
             broken,

@@ -11,7 +11,7 @@ fn at(seconds: i64) -> Time {
 }
 
 fn cluster() -> DmqMetadataCluster {
-    let metadata = json!({"name": "meta", "uid": "u"});
+    let metadata = json!({"name": "meta", "namespace": "ns", "uid": "u"});
     let object = json!({"apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataCluster", "metadata": metadata, "spec": {}});
     serde_json::from_value(object).unwrap()
 }
@@ -96,7 +96,7 @@ impl ObservedBrokers {
         &self,
         last: &[k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition],
     ) -> Vec<String> {
-        let (_, events) = conditions(self, &Stops::decide(self), last, &at(9));
+        let (_, events) = conditions(&cluster(), self, &Stops::decide(self), last, &at(9));
         events.into_iter().map(|it| it.note).collect()
     }
 }
@@ -187,6 +187,22 @@ fn bad_image_stops_the_update_and_is_rolled_back_even_without_a_controller() {
         it.outdated.retain(|name| name == "kafka-2");
     };
     check(roll_back, "no controller", &[2], "delete 2");
+}
+
+#[test]
+fn pause_during_a_bad_update_does_not_spread_it() {
+    let pause = |it: &mut ObservedBrokers| {
+        (1..3).for_each(|id| it.fence(id));
+        it.outdated.remove("kafka-2");
+    };
+    check(pause, "is down", &[1, 2], "wait");
+    let roll_back = |it: &mut ObservedBrokers| {
+        (1..3).for_each(|id| it.fence(id));
+        let looping = json!({"containerStatuses": [{"name": "kafka", "state": {"waiting": {}}}]});
+        it.pod(2).status = serde_json::from_value(looping).unwrap();
+        it.outdated.retain(|name| name == "kafka-2");
+    };
+    check(roll_back, "is down", &[1, 2], "delete 2");
 }
 
 #[test]
@@ -291,15 +307,28 @@ fn fenced_broker_causes_one_event_with_its_pod_cause_and_last_copies() {
     let killed = json!({"containerStatuses": [{"name": "kafka", "lastState": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}]});
     observed.pod(1).status = serde_json::from_value(killed).unwrap();
     let expected = [
-        "Broker 1 (pod kafka-1) is fenced: its container has exited (OOMKilled). It holds no last copy.",
-        "Broker 2 has no pod; bring it back, or run `kubectl dmq brokers drain 2`. Keep its volume; partitions whose last copy it may hold: 4.",
+        "Broker 1 (pod kafka-1) is fenced: its container has exited (OOMKilled). Keep its volume; other copies are down too.",
+        "Broker 2 has no pod; bring it back, or run `kubectl dmq brokers drain 2 -q meta -n ns`. Keep its volume; partitions whose last copy it may hold: 4.",
     ];
     assert_eq!(observed.report(&[]), expected);
-    let (last, _) = conditions(&observed, &Stops::decide(&observed), &[], &at(5));
+    let (last, _) = conditions(
+        &cluster(),
+        &observed,
+        &Stops::decide(&observed),
+        &[],
+        &at(5),
+    );
     assert_eq!(last[0].message, expected.join(" "));
     assert_eq!(observed.report(&last), [""; 0]);
     assert_eq!(
-        conditions(&observed, &Stops::decide(&observed), &last, &at(9)).0,
+        conditions(
+            &cluster(),
+            &observed,
+            &Stops::decide(&observed),
+            &last,
+            &at(9)
+        )
+        .0,
         last
     );
     observed.pod(1).metadata.deletion_timestamp = Some(at(9));
@@ -307,5 +336,6 @@ fn fenced_broker_causes_one_event_with_its_pod_cause_and_last_copies() {
     observed
         .lost_nodes
         .insert("kafka-1".to_owned(), "n1".to_owned());
-    assert!(observed.report(&last)[0].contains("lost Kubernetes node or zone n1"));
+    observed.view().load[2].fenced = false;
+    assert!(observed.report(&last)[0].ends_with("node or zone n1. It holds no last copy."));
 }

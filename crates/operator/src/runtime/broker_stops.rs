@@ -155,7 +155,7 @@ async fn report(
             let stored = |type_: &&str| cluster.status.as_ref()?.condition(type_).cloned();
             CONDITIONS.iter().filter_map(stored).collect()
         });
-        let (next, events) = brokers::conditions(observed, stops, last, &Time(now));
+        let (next, events) = brokers::conditions(cluster, observed, stops, last, &Time(now));
         (notes, has_changed) = (events, next != *last);
         *last = next;
     });
