@@ -26,7 +26,8 @@ priorityClassName: ""
 # If empty, the brokers are spread over Kubernetes nodes and zones where possible.
 topologySpreadConstraints: []
 
-# Additional broker properties, such as `log.retention.hours: 72`.
+# Additional broker properties, such as `log.retention.hours: 72`. Cluster-wide configs override
+# them, and `min.insync.replicas` is one of those; see `kubectl dmq configs`.
 properties: {}
 
 tls:

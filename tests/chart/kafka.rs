@@ -52,8 +52,11 @@ fn property_replaces_the_pods_but_scaling_does_not() {
     let values = json!({"properties": {"log.segment.bytes": 1_073_741_824, "a": "x: \"y\"", "b": 0.5, "c": false}});
     assert_eq!(template(&json!({})), template(&json!({"replicas": 5})));
     assert_ne!(template(&json!({})), template(&values));
-    let map = object(&values, "ConfigMap", "kafka");
-    let text = map["data"]["server.properties"].as_str().unwrap();
+    // Pods that have not been replaced yet read this too.
+    let shared = |values: &Value| object(values, "ConfigMap", "kafka");
+    assert_eq!(shared(&json!({})), shared(&values));
+    let annotations = &template(&values)["metadata"]["annotations"];
+    let text = annotations["dmq.io/server-properties"].as_str().unwrap();
     let expected = "a=x: \"y\"\nb=0.5\nc=false\nlog.segment.bytes=1073741824";
     assert!(text.trim_end().ends_with(expected), "{text}");
 }
@@ -86,6 +89,14 @@ fn unsafe_or_unknown_value_is_rejected_with_its_name() {
         (
             json!({"quorum": {"kafka": {"superUsers": ["User:a"]}}}),
             "superUsers",
+        ),
+        (
+            json!({"quorum": {"config": {"kafka.listener-name": "A"}}}),
+            "kafka.listener-name is set",
+        ),
+        (
+            json!({"scram": {"enabled": true}, "properties": {"authorizer.class.name": ""}}),
+            "authorizer.class.name is set",
         ),
         (json!({"replica": 3}), "replica"),
         (

@@ -36,7 +36,7 @@ if [ -e /etc/kafka/tls/tls.key ]; then
 fi
 
 password=$(cat /etc/kafka/passwords/broker)
-cat /etc/kafka/dmq/broker.properties /etc/kafka/chart/server.properties - > /tmp/server.properties <<END
+cat /etc/kafka/dmq/broker.properties /etc/kafka/pod/server.properties - > /tmp/server.properties <<END
 node.id=$id
 advertised.listeners=$advertised
 ${zone:+broker.rack=$zone}

@@ -1,5 +1,8 @@
 {{- /* Rejects unsafe values. It renders nothing, so the output never depends on a lookup. */}}
 {{- $owned := list "node.id" "broker.id" "broker.rack" "process.roles" "listeners" "advertised.listeners" "listener.security.protocol.map" "inter.broker.listener.name" "log.dir" "log.dirs" "controller.listener.names" "controller.quorum.voters" "controller.quorum.bootstrap.servers" "super.users" "sasl.mechanism.inter.broker.protocol" }}
+{{- if .Values.scram.enabled }}
+{{- $owned = append $owned "authorizer.class.name" }}
+{{- end }}
 {{- range $key, $value := .Values.properties }}
 {{- if or (has $key $owned) (hasPrefix "listener.name.internal." $key) }}
 {{- fail (printf "properties: %s is set by the chart" $key) }}
@@ -11,6 +14,18 @@
 
 {{- if dig "kafka" "superUsers" false .Values.quorum }}
 {{- fail "quorum.kafka.superUsers is set by the chart; grant other users ACLs instead" }}
+{{- end }}
+
+{{- if dig "config" "kafka.listener-name" false .Values.quorum }}
+{{- fail "quorum.config: kafka.listener-name is set by the chart" }}
+{{- end }}
+
+{{- /* Helm would adopt the old quorum just before it disappears. */}}
+{{- if .Capabilities.APIVersions.Has "dmq.io/v1alpha1" }}
+{{- $quorum := lookup "dmq.io/v1alpha1" "DmqMetadataCluster" .Release.Namespace (printf "%s-meta" .Release.Name) }}
+{{- if dig "metadata" "deletionTimestamp" false $quorum }}
+{{- fail (printf "the previous quorum is still being deleted; first run `kubectl wait dmqmc/%s-meta -n %s --for=delete --timeout=3m`" .Release.Name .Release.Namespace) }}
+{{- end }}
 {{- end }}
 
 {{- with .Values.external }}

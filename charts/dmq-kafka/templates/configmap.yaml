@@ -1,5 +1,3 @@
-{{- $protocol := include "dmq-kafka.protocol" . -}}
-{{- $listeners := ternary (list "client" "external") (list "client") .Values.external.enabled -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -7,38 +5,3 @@ metadata:
   namespace: {{ $.Release.Namespace }}
 data:
   {{- (.Files.Glob "files/*").AsConfig | nindent 2 }}
-  server.properties: |
-    process.roles=broker
-    listeners=INTERNAL://:9091,CLIENT://:9092{{ if .Values.external.enabled }},EXTERNAL://:9094{{ end }}
-    listener.security.protocol.map=CONTROLLER:SSL,INTERNAL:SASL_PLAINTEXT,CLIENT:{{ $protocol }},EXTERNAL:{{ $protocol }}
-    # No value changes this listener, so old and new brokers always reach each other in an update.
-    inter.broker.listener.name=INTERNAL
-    sasl.mechanism.inter.broker.protocol=PLAIN
-    listener.name.internal.sasl.enabled.mechanisms=PLAIN
-    {{- range $listeners }}
-    {{- if $.Values.tls.secretName }}
-    listener.name.{{ . }}.ssl.keystore.type=PEM
-    listener.name.{{ . }}.ssl.keystore.location=/tmp/keystore.pem
-    {{- end }}
-    {{- if $.Values.scram.enabled }}
-    listener.name.{{ . }}.sasl.enabled.mechanisms=SCRAM-SHA-512
-    listener.name.{{ . }}.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
-    {{- end }}
-    {{- end }}
-    {{- if .Values.scram.enabled }}
-    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-    super.users=User:broker;User:admin
-    {{- end }}
-    # A subdirectory, because Kafka rejects the lost+found directory at the root of a volume.
-    log.dirs=/var/lib/kafka/data/log
-    # For topics that are created automatically, which do not get the controller's default.
-    default.replication.factor=3
-    # The quorum may start later than the brokers, which by default exit after a minute without it.
-    initial.broker.registration.timeout.ms=600000
-    # The IP address of a deleted pod may drop packets. Give up on it before the session expires.
-    socket.connection.setup.timeout.ms=2000
-    socket.connection.setup.timeout.max.ms=4000
-    {{- range $key, $value := .Values.properties }}
-    {{- /* Helm would print a large number with an exponent. */}}
-    {{ $key }}={{ kindIs "string" $value | ternary $value (toJson $value) }}
-    {{- end }}

@@ -20,6 +20,9 @@ spec:
         dmq.io/safe-stop: "true"
       annotations:
         checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum }}
+        # Not in the ConfigMap, or a bad update would reach the old pods whose containers restart.
+        dmq.io/server-properties: |
+          {{- include "dmq-kafka.properties" . | nindent 10 }}
     spec:
       readinessGates:
         - conditionType: dmq.io/in-sync
@@ -48,6 +51,7 @@ spec:
           downwardAPI:
             items:
               - {path: zone, fieldRef: {fieldPath: "metadata.annotations['dmq.io/zone']"}}
+              - {path: server.properties, fieldRef: {fieldPath: "metadata.annotations['dmq.io/server-properties']"}}
       containers:
         - name: kafka
           command: [/bin/sh, -eu, /etc/kafka/chart/broker.sh]

@@ -5,7 +5,6 @@ metadata:
   namespace: {{ $.Release.Namespace }}
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
   {{- include "dmq-kafka.pod" . | nindent 2 }}
