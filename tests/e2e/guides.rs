@@ -89,7 +89,7 @@ const KAFKA: Steps = &[
     ("verify", NEEDS_BROKERS),
     ("sizes", NEEDS_BROKERS),
     ("rotate-ca", NEEDS_BROKERS),
-    ("delete", Skip("e2e::kafka deletes its namespace instead")),
+    ("delete", NEEDS_BROKERS),
 ];
 
 const MONITOR: Steps = &[

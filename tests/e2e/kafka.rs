@@ -4,14 +4,16 @@
 
 mod chart;
 #[path = "../kafka/driver.rs"]
-#[allow(dead_code, reason = "this test runs the driver only in a pod")]
+#[allow(dead_code, reason = "these tests choose where the driver runs")]
 mod driver;
 mod import;
 mod pods;
 mod rebuild;
 mod restarts;
+mod settings;
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::checkout;
 use dmq_harness::kube::{Namespace, Operator, Quorum, get, kubectl, until};
 use dmq_operator::certificates::value;
 use k8s_openapi::api::core::v1::Secret;
@@ -53,7 +55,10 @@ fn run_steps(namespace: &str) -> anyhow::Result<()> {
         let done = done.and_then(|()| sizes_are_known(&cluster.quorum));
         done.with_context(|| format!("step failed: {what}"))?;
     }
-    cluster.finish()
+    cluster.finish()?;
+    let example = checkout().join("manifests/examples/kafka.yaml");
+    let file = format!("--filename={}", example.display());
+    pods::stop_cleanly(namespace, || kubectl(&["delete", &file, "-n", namespace]))
 }
 
 fn follow_guide(cluster: &mut Cluster) -> anyhow::Result<()> {

@@ -24,8 +24,12 @@ pub(crate) struct Driver {
 impl Driver {
     /// Starts the driver in `dir`, where it logs to `driver.log`. It compiles in the background.
     pub(crate) fn start(dir: &Path) -> anyhow::Result<Self> {
+        Self::start_with(Distribution::newest()?.java().into(), dir)
+    }
+
+    /// Like [`Self::start`], with a command that runs Java with Kafka's jars.
+    pub(crate) fn start_with(mut java: Command, dir: &Path) -> anyhow::Result<Self> {
         std::fs::write(dir.join("Driver.java"), include_str!("Driver.java"))?;
-        let mut java = Command::from(Distribution::newest()?.java());
         java.arg("Driver.java");
         Self::spawn(java, dir)
     }

@@ -1,20 +1,21 @@
 //! Installs the `dmq-kafka` chart with TLS and SCRAM, and operates it under `acks=all` load. The
-//! client is on a Kubernetes node's own network, and uses only the brokers' node ports.
+//! client runs outside Kubernetes, and uses only the brokers' node ports.
 
 use std::collections::BTreeSet;
-use std::thread;
 use std::time::Instant;
 
 use anyhow::{Context as _, anyhow, ensure};
+use dmq_harness::kafka::Distribution;
 use dmq_harness::kube::{
     Namespace, Operator, Quorum, chart, evict, get, helm, kubectl, kubectl_rejected, signal, until,
 };
 use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
+use tokio::process::Command;
 use tokio::runtime::Runtime;
 
 use super::driver::Driver;
-use super::pods::{CLIENT, IMAGE, apply_all, client, java, print_logs, wait_ready};
+use super::pods::{IMAGE, apply_all, print_logs, stop_cleanly, wait_ready};
 use super::secret;
 
 /// Built by `cargo xtask images --with-kafka`.
@@ -23,7 +24,7 @@ const BROKERS: &str = "--selector=app.kubernetes.io/name=kafka";
 
 type Step = fn(&mut Release) -> anyhow::Result<()>;
 
-const STEPS: [(&str, Step); 5] = [
+const STEPS: [(&str, Step); 6] = [
     ("helm test, racks and sizes", check_installation),
     ("changing a broker property", change_property),
     (
@@ -31,6 +32,7 @@ const STEPS: [(&str, Step); 5] = [
         drain_beside_a_hung_broker,
     ),
     ("scaling to 4 brokers and back", scale),
+    ("rolling back a bad image", roll_back),
     ("upgrading Kafka", upgrade_kafka),
 ];
 
@@ -47,6 +49,7 @@ fn chart_fails_no_write_from_installation_to_removal() -> anyhow::Result<()> {
     let _operator = Operator::install()?;
     let (namespace, started) = (Namespace::new("e2e-chart")?, Instant::now());
     let run = || {
+        let holder = lease_holder()?;
         let mut release = Release::install(namespace.name())?;
         for (what, step) in STEPS {
             println!("[{:4} s] {what}", started.elapsed().as_secs());
@@ -55,13 +58,38 @@ fn chart_fails_no_write_from_installation_to_removal() -> anyhow::Result<()> {
             release.run(&["load-verify"])?;
         }
         println!("all {} records are stored", release.run(&["load-finish"])?);
+        ensure!(lease_holder()? == holder, "the operator lost its Lease");
         // No write could succeed meanwhile, so the load has ended.
         restart_without_operator(&mut release)?;
-        uninstall(namespace.name())
+        let ns = namespace.name();
+        stop_cleanly(ns, || uninstall(ns))
     };
     run().inspect_err(|_| print_logs(namespace.name()))?;
     namespace.passed();
     Ok(())
+}
+
+/// Returns `java` on the nodes' network, where neither Services nor their names work.
+fn java_outside() -> anyhow::Result<Command> {
+    let java = Distribution::newest()?.java();
+    let Ok(network) = std::env::var("DMQ_TEST_CLUSTER_NETWORK") else {
+        return Ok(java.into());
+    };
+    let mut command = Command::new("nsenter");
+    command.arg(format!("--net={network}"));
+    command.arg(java.get_program()).args(java.get_args());
+    Ok(command)
+}
+
+/// Returns who holds the operator's Lease, and since when.
+fn lease_holder() -> anyhow::Result<[Value; 2]> {
+    until("the Lease is held", || {
+        let spec = &get(&["lease", "dmq-operator", "-n", Operator::NAMESPACE])?["spec"];
+        let pods = kubectl(&["get", "pods", "-n", Operator::NAMESPACE, "-o", "name"])?;
+        let holder = text(&spec["holderIdentity"])?;
+        let is_running = (pods.lines()).any(|it| holder.contains(it.trim_start_matches("pod/")));
+        Ok(is_running.then(|| ["holderIdentity", "acquireTime"].map(|it| spec[it].clone())))
+    })
 }
 
 impl Release {
@@ -101,11 +129,8 @@ impl Release {
             ])?
         );
 
-        let mut objects = client(&Value::Null);
-        objects[1]["spec"]["hostNetwork"] = json!(true);
-        apply_all(ns, &objects)?;
-        wait_ready(ns, CLIENT)?;
-        let driver = runtime.block_on(async { Driver::spawn(java(ns), shell.dir()) })?;
+        let java = java_outside()?;
+        let driver = runtime.block_on(async { Driver::start_with(java, shell.dir()) })?;
         let quorum = Quorum::named(ns, "kafka-meta");
         let mut release = Self {
             quorum,
@@ -217,7 +242,7 @@ impl Release {
 }
 
 fn check_installation(release: &mut Release) -> anyhow::Result<()> {
-    helm(&["test", "kafka", "-n", release.quorum.namespace()])?;
+    helm(&["test", "kafka", "--logs", "-n", release.quorum.namespace()])?;
     let printed = until("the controller has the brokers' sizes", || {
         let printed = release.plugin("brokers list")?;
         let sizes = printed.split_whitespace().filter(|it| it.ends_with('B'));
@@ -261,12 +286,8 @@ fn change_property(release: &mut Release) -> anyhow::Result<()> {
 fn drain_beside_a_hung_broker(release: &mut Release) -> anyhow::Result<()> {
     let (quorum, pods) = (&release.quorum, release.pods()?);
     let ns = quorum.namespace();
-    let node_of = |pod: &Value| pod["spec"]["nodeName"].clone();
-    let taken = [
-        node_of(&get(&["pod", CLIENT, "-n", ns])?),
-        node_of(&pods[1]),
-    ];
-    let other = pods.iter().find(|it| !taken.contains(&node_of(it)));
+    let hung_node = &pods[1]["spec"]["nodeName"];
+    let other = pods.iter().find(|it| it["spec"]["nodeName"] != *hung_node);
     let other = other.context("the brokers are not spread")?;
     let (node, name) = (
         text(&other["spec"]["nodeName"])?,
@@ -331,9 +352,59 @@ fn scale(release: &mut Release) -> anyhow::Result<()> {
         release.upgrade("replicas=3").map(Some)
     })?;
     release.wait_condition("BrokerPodsHealthy", "False", "Broker 3 has no pod")?;
+    lose_node(release)?;
     release.plugin("brokers unregister 3")?;
     release.wait_condition("BrokerPodsHealthy", "True", "")?;
     ensure!(release.run(&["consume", "late", "read_uncommitted"])? == "a");
+    Ok(())
+}
+
+/// Brings broker 3 back on a volume that a storage driver has pinned to a node that is gone, and
+/// replaces the volume as the guide does.
+fn lose_node(release: &Release) -> anyhow::Result<()> {
+    let ns = release.quorum.namespace();
+    kubectl(&["delete", "pvc", "data-kafka-3", "-n", ns])?;
+    let rule = json!({"key": "storage.example.com/node", "operator": "In", "values": ["gone"]});
+    let spec = json!({
+        "claimRef": {"namespace": ns, "name": "data-kafka-3"}, "storageClassName": "standard",
+        "capacity": {"storage": "10Gi"}, "accessModes": ["ReadWriteOnce"], "local": {"path": "/data"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [rule]}]}},
+    });
+    let volume = json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": ns}, "spec": spec});
+    apply_all(ns, &[volume])?;
+    release.upgrade("replicas=4")?;
+    release.wait_condition("BrokerPodsHealthy", "False", "node or zone gone")?;
+    kubectl(&["delete", "pvc", "data-kafka-3", "--wait=false", "-n", ns])?;
+    kubectl(&["delete", "pod", "kafka-3", "--force", "-n", ns])?;
+    release.settle(4)?;
+    kubectl(&["delete", "pv", ns])?;
+    release.upgrade("replicas=3")?;
+    release.wait_condition("BrokerPodsHealthy", "False", "Broker 3 has no pod")
+}
+
+fn roll_back(release: &mut Release) -> anyhow::Result<()> {
+    let (ns, before) = (release.quorum.namespace(), release.pods()?);
+    let chart = chart("dmq-kafka");
+    // The hook has the same image, so Helm would wait for its timeout.
+    let flags = [
+        "--reuse-values",
+        "--no-hooks",
+        "--set=image=localhost/kafka:missing",
+    ];
+    helm(&[&["upgrade", "kafka", &chart, "-n", ns][..], &flags].concat())?;
+    release.wait_condition("BrokerPodsHealthy", "False", "its container is waiting")?;
+    release.wait_condition("BrokersUpToDate", "False", "(pod kafka-2) is down")?;
+    // Replacing this pod would give it the bad image too.
+    signal(&release.quorum, "kafka-1", "STOP")?;
+    release.wait_condition("BrokerPodsHealthy", "False", "(pod kafka-1) is fenced")?;
+    signal(&release.quorum, "kafka-1", "CONT")?;
+    helm(&["rollback", "kafka", "-n", ns])?;
+    release.settle(3)?;
+    let uids = |pods: &[Value]| [0, 1].map(|id| pods[id]["metadata"]["uid"].clone());
+    ensure!(
+        uids(&release.pods()?) == uids(&before),
+        "the update went on"
+    );
     Ok(())
 }
 
@@ -383,26 +454,18 @@ fn restart_without_operator(release: &mut Release) -> anyhow::Result<()> {
     release.settle(3)
 }
 
-/// Without a controller, a broker would wait until it is killed.
-fn uninstall(ns: &str) -> anyhow::Result<()> {
-    thread::scope(|scope| {
-        let logs = ["kafka-0", "kafka-1", "kafka-2"]
-            .map(|pod| scope.spawn(move || kubectl(&["logs", "--follow", pod, "-n", ns])));
-        helm(&["uninstall", "kafka", "-n", ns])?;
-        for log in logs {
-            let log = log.join().map_err(|_| anyhow!("kubectl logs panicked"))??;
-            ensure!(
-                log.contains("from SHUTTING_DOWN to SHUTDOWN"),
-                "a broker was killed"
-            );
-        }
-        anyhow::Ok(())
-    })?;
-    until("the quorum is gone", || {
-        Ok(kubectl(&["get", "dmqmc,pdb", "-n", ns, "-o", "name"])?
-            .is_empty()
-            .then_some(()))
-    })
+fn uninstall(ns: &str) -> anyhow::Result<String> {
+    // This keeps the quorum for as long as the test needs it to be in deletion.
+    let finalizers = |patch: Value| {
+        let patch = format!("--patch={}", json!([patch]));
+        kubectl(&["patch", "dmqmc/kafka-meta", "-n", ns, "--type=json", &patch])
+    };
+    finalizers(json!({"op": "add", "path": "/metadata/finalizers/0", "value": "dmq.io/test"}))?;
+    helm(&["uninstall", "kafka", "-n", ns])?;
+    let result = helm(&["install", "kafka", &chart("dmq-kafka"), "-n", ns]);
+    let error = result.err().context("the deleted quorum was adopted")?;
+    ensure!(error.to_string().contains("still being deleted"), "{error}");
+    finalizers(json!({"op": "remove", "path": "/metadata/finalizers/0"}))
 }
 
 fn text(value: &Value) -> anyhow::Result<&str> {

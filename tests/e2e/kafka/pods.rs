@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::thread;
 use std::time::Instant;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -19,10 +20,10 @@ use super::driver::Driver;
 /// Built by `cargo xtask images --with-kafka`.
 pub(crate) const IMAGE: &str = "localhost/kafka:test";
 const GUIDE: &str = "docs/guides/kafka-kubernetes.md";
-pub(super) const CLIENT: &str = "client";
+const CLIENT: &str = "client";
 pub(crate) const BOOTSTRAP: &str = "kafka:9092";
 
-const TRUST: &str = "security.protocol=SSL
+pub(super) const TRUST: &str = "security.protocol=SSL
 ssl.truststore.type=PEM
 ssl.truststore.location=/etc/kafka/dmq-tls/ca.crt
 ";
@@ -223,7 +224,7 @@ pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
 }
 
 /// Returns an idle pod with the driver's source and the brokers' Secret, and its ConfigMap.
-pub(super) fn client(broker: &Value) -> [Value; 2] {
+fn client(broker: &Value) -> [Value; 2] {
     let files = json!({
         "Driver.java": include_str!("../../kafka/Driver.java"),
         "certificate.properties": format!("{TRUST}{CERTIFICATE}"),
@@ -245,6 +246,7 @@ pub(super) fn client(broker: &Value) -> [Value; 2] {
         }],
         "volumes": [
             {"name": "driver", "configMap": {"name": CLIENT}},
+            // It does not exist while the brokers run on KRaft.
             {"name": "tls", "secret": {"secretName": "meta-kafka", "optional": true}},
             {"name": "tmp", "emptyDir": {}},
         ],
@@ -257,7 +259,7 @@ pub(super) fn client(broker: &Value) -> [Value; 2] {
 }
 
 /// Returns the command that runs the driver in the client's pod.
-pub(super) fn java(ns: &str) -> Command {
+fn java(ns: &str) -> Command {
     let mut command = Command::new("kubectl");
     command
         .args(["exec", "--stdin", CLIENT, "-n", ns, "--", "java"])
@@ -273,6 +275,32 @@ pub(super) fn wait_ready(ns: &str, name: &str) -> anyhow::Result<Value> {
         let pod = get(&["pod", name, "-n", ns])?;
         let is_ready = Quorum::condition(&pod["status"], "Ready").is_some_and(|it| it.0 == "True");
         Ok(is_ready.then(|| pod["metadata"]["uid"].clone()))
+    })
+}
+
+/// Removes the brokers and their quorum together. Without a controller, a broker would wait until it
+/// is killed.
+pub(super) fn stop_cleanly(
+    ns: &str,
+    remove: impl FnOnce() -> anyhow::Result<String>,
+) -> anyhow::Result<()> {
+    thread::scope(|scope| {
+        let logs = ["kafka-0", "kafka-1", "kafka-2"]
+            .map(|pod| scope.spawn(move || kubectl(&["logs", "--follow", pod, "-n", ns])));
+        remove()?;
+        for log in logs {
+            let log = log.join().map_err(|_| anyhow!("kubectl logs panicked"))??;
+            ensure!(
+                log.contains("from SHUTTING_DOWN to SHUTDOWN"),
+                "a broker was killed"
+            );
+        }
+        anyhow::Ok(())
+    })?;
+    until("the quorum is gone", || {
+        Ok(kubectl(&["get", "dmqmc,pdb", "-n", ns, "-o", "name"])?
+            .is_empty()
+            .then_some(()))
     })
 }
 

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::PathBuf;
 
 use super::directory::Cluster;
+use super::processes;
 
 /// A cluster that is ready to use.
 #[derive(Debug)]
@@ -12,6 +13,8 @@ pub struct RunningCluster {
     pub kubeconfig: PathBuf,
     /// The directory that contains `kubectl` and `helm`, to add to `PATH`.
     pub bin: PathBuf,
+    /// The network namespace from which the nodes can be reached, unless it is the host's.
+    pub network: Option<PathBuf>,
     _owner: Option<File>,
 }
 
@@ -20,6 +23,8 @@ impl RunningCluster {
         Self {
             kubeconfig: cluster.kubeconfig(),
             bin: cluster.bin(),
+            network: (processes::holder(cluster, 0).ok())
+                .map(|pid| format!("/proc/{pid}/ns/net").into()),
             _owner: owner,
         }
     }

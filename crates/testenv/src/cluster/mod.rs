@@ -29,6 +29,9 @@ use options::DEFAULT_NAME;
 pub use options::{Options, Provider};
 pub use teardown::down;
 
+/// The variable that passes [`RunningCluster::network`] to the tests.
+pub const NETWORK: &str = "DMQ_TEST_CLUSTER_NETWORK";
+
 /// The `cluster` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -63,6 +66,9 @@ pub fn run(command: Command) -> anyhow::Result<()> {
                 running.kubeconfig.display()
             ));
             say(&format!("export PATH=\"{}:$PATH\"", running.bin.display()));
+            if let Some(network) = &running.network {
+                say(&format!("export {NETWORK}={}", network.display()));
+            }
             Ok(())
         }
         Command::Down { name } => down(&name),

@@ -108,14 +108,16 @@ impl<'a> Prerequisites<'a> {
         }
         let running = self.clusters[usize::from(number)].as_ref();
         let running = running.map_err(|why| anyhow!("Kubernetes is not available: {why}"))?;
-        Ok(vec![
+        let mut environment = vec![
             ("KUBECONFIG", running.kubeconfig.clone().into()),
             path_with(running.bin.clone())?,
             // These cut the CPU time of `kubectl` and `helm` by a quarter. The cluster's components
             // use them too.
             ("GOGC", "300".into()),
             ("GOMAXPROCS", "1".into()),
-        ])
+        ];
+        environment.extend((running.network.clone()).map(|it| (cluster::NETWORK, it.into())));
+        Ok(environment)
     }
 }
 
@@ -182,8 +184,13 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
         }
         Need::Xtask => path("DMQ_XTASK_BIN", process::own_executable().into()),
         Need::AllCrashPoints => all_unless_set(CRASH_POINTS),
-        // Variables are set per cluster, and the other two only affect the images.
-        Need::Kubernetes | Need::ReleaseBuild | Need::KafkaImage => Environment::new(),
+        // For clients outside the cluster.
+        Need::KafkaImage => path(
+            "DMQ_TEST_KAFKA_NEWEST",
+            dmq_testenv::kafka::install(dmq_testenv::kafka::NEWEST)?,
+        ),
+        // Variables are set per cluster, and the release build only affects the images.
+        Need::Kubernetes | Need::ReleaseBuild => Environment::new(),
     })
 }
 
