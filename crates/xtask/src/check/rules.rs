@@ -1,4 +1,4 @@
-//! Checks that every test named in the documentation's table of rules exists.
+//! Checks that every test named in the tables of safety rules exists.
 
 use std::collections::BTreeSet;
 
@@ -7,9 +7,7 @@ use anyhow::Context as _;
 use super::{Verdict, verdict};
 use crate::workspace::{root, texts};
 
-const DOCUMENT: &str = "docs/development/testing.md";
-/// The heading of the section that contains the tables.
-const HEADING: &str = "## Safety rules and their tests";
+const DOCUMENT: &str = "tests/RULES.md";
 const SCENARIOS: &str = "crates/raft/testdata";
 /// Lists the cases that a macro turns into tests for each database, one per line.
 const CONFORMANCE: &str = "crates/store/src/conformance.rs";
@@ -29,9 +27,7 @@ pub(super) fn check() -> anyhow::Result<Verdict> {
     let known = |name: &str| SUITES.contains(&name) || functions.contains(name) || scenario(name);
     let named = named_in(&text);
     if named.is_empty() {
-        return Ok(Verdict::Failed(format!(
-            "{DOCUMENT} has no rules under `{HEADING}`"
-        )));
+        return Ok(Verdict::Failed(format!("{DOCUMENT} has no rules")));
     }
     let missing = named.into_iter().filter(|(_, name)| !known(name));
     let findings: Vec<String> = missing
@@ -42,9 +38,7 @@ pub(super) fn check() -> anyhow::Result<Verdict> {
 
 /// Returns a (rule, test) pair for each test named in the last column of the table.
 fn named_in(text: &str) -> Vec<(String, String)> {
-    let section = text.split(HEADING).nth(1).unwrap_or_default();
-    let section = section.split("\n## ").next().unwrap_or_default();
-    let rows = section.lines().filter_map(|line| {
+    let rows = text.lines().filter_map(|line| {
         let cells: Vec<&str> = line
             .strip_prefix('|')?
             .strip_suffix('|')?
@@ -94,15 +88,13 @@ mod tests {
 
     #[test]
     fn test_names_are_read_from_the_last_column() {
-        let text = format!(
-            "| x | `elsewhere` |\n{HEADING}\n| rule | held by |\n|---|---|\n| a `b` | `one`, `two.txt` |\n## Next\n| x | `y` |"
-        );
+        let text = "`prose`\n| rule | held by |\n|---|---|\n| a `b` | `one`, `two.txt` |";
         let rule = "a `b`".to_owned();
         let expected = [
             (rule.clone(), "one".to_owned()),
             (rule, "two.txt".to_owned()),
         ];
-        assert_eq!(named_in(&text), expected);
+        assert_eq!(named_in(text), expected);
     }
 
     #[test]

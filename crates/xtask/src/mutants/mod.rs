@@ -25,7 +25,7 @@ use crate::workspace::{LONG_PROFILE, TEST_PROFILE};
 use mutant::Mutant;
 
 /// The generated results page.
-const PAGE: &str = "docs/development/mutants.md";
+const PAGE: &str = "crates/testkit/mutants/RESULTS.md";
 
 /// Options for mutation testing.
 #[derive(Debug, Args)]
@@ -40,7 +40,7 @@ pub(crate) struct Options {
     /// Run every test binary with every mutant, even after the mutant is caught.
     #[arg(long)]
     every: bool,
-    /// Regenerate the results page in the documentation.
+    /// Regenerate the results page.
     #[arg(long, conflicts_with = "only")]
     write: bool,
 }

@@ -1,4 +1,4 @@
-//! Formats mutation test results for the terminal and for the documentation.
+//! Formats mutation test results for the terminal and for the results page.
 
 use super::gate::Outcome;
 
@@ -14,7 +14,7 @@ const HEAD: &str = "\
 # Mutation testing
 
 Mutation testing checks that the tests catch bugs. Each mutant below is a realistic bug, written as
-a patch in [`crates/testkit/mutants`](../../crates/testkit/mutants/README.md).
+a patch in [`crates/testkit/mutants`](README.md).
 
 `cargo xtask mutants` applies all patches to a copy of the sources, compiles it once, and runs the
 tests with one mutant enabled at a time. It fails if a mutant's designated test misses it, or if
@@ -49,7 +49,7 @@ pub(super) fn line(outcome: &Outcome<'_>) -> String {
     text
 }
 
-/// Renders the documentation page.
+/// Renders the results page.
 pub(super) fn page(outcomes: &[Outcome<'_>]) -> String {
     let rows: Vec<String> = outcomes.iter().filter_map(row).collect();
     let found = rows.iter().filter(|row| !row.contains(SURVIVOR)).count();
