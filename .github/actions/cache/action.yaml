@@ -36,7 +36,7 @@ runs:
         echo "CARGO_INCREMENTAL=0" >> "$GITHUB_ENV"
     - id: restore
       if: inputs.save != 'true'
-      uses: actions/cache/restore@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
+      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         key: ${{ steps.cache.outputs.key }}
         path: ${{ steps.cache.outputs.paths }}
@@ -44,7 +44,7 @@ runs:
       shell: bash
       run: cargo clean --workspace
     - if: inputs.save == 'true'
-      uses: actions/cache/save@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
+      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         key: ${{ steps.cache.outputs.key }}
         path: ${{ steps.cache.outputs.paths }}
