@@ -4,25 +4,8 @@ name: kubernetes
 on:
   push:
     branches: [main]
+  # No path filter, because nearly every crate ends up in an image, and the tests run the manual.
   pull_request:
-    paths:
-      - "charts/**"
-      - "crates/api/**"
-      - "crates/crd/**"
-      - "crates/testenv/**"
-      - "crates/node/**"
-      - "crates/rest/**"
-      - "crates/runtime/**"
-      - "crates/operator/**"
-      - "crates/operator-core/**"
-      - "crates/harness/**"
-      - "crates/settings/**"
-      - "crates/xtask/**"
-      - "manifests/**"
-      - "tests/**"
-      - "Dockerfile"
-      - ".github/actions/**"
-      - ".github/workflows/kubernetes.yaml"
   workflow_dispatch:
   # A release must pass these checks too.
   workflow_call:

@@ -5,6 +5,8 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  # A release must pass these checks too.
+  workflow_call:
 permissions:
   contents: read
 env:
@@ -113,3 +115,17 @@ jobs:
           persist-credentials: false
       - name: Coverage-guided fuzzing
         run: cargo xtask fuzz --minutes 30
+  # Not part of lint, because the result changes without a commit, and needs the network.
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/micromamba
+      # Not pinned, because an old version may fail to read new advisories.
+      - name: Check the dependencies for security advisories
+        run: |
+          micromamba create --yes --quiet --prefix "$RUNNER_TEMP/deny" --channel conda-forge cargo-deny
+          "$RUNNER_TEMP/deny/bin/cargo-deny" --locked check advisories

@@ -40,6 +40,9 @@ jobs:
   kubernetes:
     needs: check
     uses: ./.github/workflows/kubernetes.yaml
+  long-suites:
+    needs: check
+    uses: ./.github/workflows/nightly.yaml
   build:
     needs: check
     strategy:
@@ -55,13 +58,24 @@ jobs:
           persist-credentials: false
       - name: Build the binaries
         run: cargo xtask dist build --output target/binaries
+      # The build has run every binary with `--version`. No suite runs on arm64.
+      - name: Start a quorum with the static and with the dynamic binaries
+        shell: bash
+        run: |
+          for dir in target/binaries/*/{static,dynamic}; do
+            "$dir/dmq-metadata" dev --fresh --data-dir "$RUNNER_TEMP/quorum" < /dev/null &
+            timeout 120 sh -c "until $dir/dmqctl topics create smoke --replication-factor 3; do sleep 1; done"
+            timeout 120 sh -c "until $dir/dmqctl check; do sleep 1; done"
+            kill $!
+            wait $!
+          done
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: binaries-${{ matrix.runner }}
           path: target/binaries
           if-no-files-found: error
   package:
-    needs: [ci, kubernetes, build]
+    needs: [ci, kubernetes, long-suites, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
