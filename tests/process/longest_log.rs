@@ -85,7 +85,9 @@ async fn requested_and_automatic_elections_choose_the_longest_log() -> anyhow::R
     let rest = quorum.rest(new)?;
     expect(&rest, "/topics/t/partitions/2", r#""leaderId":0"#).await?;
     let counts = "1 chose the longest log of all replicas, 2 chose among";
-    expect(&rest, "/broker-health", counts).await
+    expect(&rest, "/broker-health", counts).await?;
+    // The operator turns this kind of finding into an event.
+    expect(&rest, "/broker-health", r#""kind":"UNCLEAN_ELECTION""#).await
 }
 
 #[tokio::test]
