@@ -22,6 +22,16 @@ const OF_KUBERNETES: [&str; 10] = [
     "conditions",
 ];
 
+/// Pairs of a field and another one whose nested fields it shares. Those are listed only once.
+const SHARED: [(&str, &str); 3] = [
+    (
+        "bootstrap.restoreFrom.file.destination",
+        "backup.destination",
+    ),
+    ("store.postgres.sidecar.storage", "store.sqlite.storage"),
+    ("tls.clients", "tls.peers"),
+];
+
 /// Set `DMQ_WRITE=1` to regenerate the tables instead of comparing them.
 #[test]
 fn manual_lists_every_field() {
@@ -57,22 +67,34 @@ fn with_table(page: &str, name: &str, table: &str) -> String {
 
 fn spec(schema: &Value) -> String {
     let mut table = "| Field | Default | Description |\n|---|---|---|\n".to_owned();
-    add(schema, "", &mut table);
+    add(schema, schema, "", &Value::Null, &mut table);
     table
 }
 
-fn add(schema: &Value, path: &str, table: &mut String) {
+/// Adds a row for each field below `schema`, except for those that are the same in `listed`.
+fn add(root: &Value, schema: &Value, path: &str, listed: &Value, table: &mut String) {
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        if listed["properties"][name] == *field {
+            continue;
+        }
         let path = format!("{path}{name}");
-        let text = description(field);
+        let mut text = description(field);
+        let mut shared = &Value::Null;
+        if let Some((_, other)) = SHARED.iter().find(|(own, _)| *own == path) {
+            text += &sentence("Has all the fields of", &[*other]);
+            shared = other
+                .split('.')
+                .fold(root, |it, key| &it["properties"][key]);
+        }
         let default = match &field["default"] {
             Value::Null | Value::Object(_) => String::new(),
             value => format!("`{}`", value.to_string().trim_matches('"')),
         };
         writeln!(table, "| `{path}` | {default} | {text} |").unwrap();
-        // `kafka.tls` has the fields of `tls.peers`.
-        if !OF_KUBERNETES.contains(&name.as_str()) && path != "kafka.tls" {
-            add(field, &format!("{path}."), table);
+        // The page describes the fields of these in its own words.
+        let is_described = path == "kafka.tls" || name.to_lowercase().ends_with("secretref");
+        if !OF_KUBERNETES.contains(&name.as_str()) && !is_described {
+            add(root, field, &format!("{path}."), shared, table);
         }
     }
 }
