@@ -1,5 +1,6 @@
 //! `bench elections` measures what comparing logs adds to the recovery from a power cut. The
 //! brokers are fakes, so it covers the controller's work and the requests, but not Kafka's work.
+//! The goal is at most 15 s for 100,000 partitions.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -1,5 +1,6 @@
 //! `bench import` measures the time and peak memory of `kafka import` and `kafka rebuild`, and
-//! compares that memory with a node's.
+//! compares that memory with a node's. The goal is under a minute for each command, and an import
+//! within twice a node's memory.
 
 use std::fmt::Write as _;
 use std::path::Path;

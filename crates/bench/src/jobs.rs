@@ -1,4 +1,5 @@
-//! `bench jobs` measures whether a large move job delays heartbeats or fencing.
+//! `bench jobs` measures whether a large move job delays heartbeats or fencing. The brokers are
+//! fakes that copy instantly and report no sizes, so the disk forecast is not measured.
 
 use std::cell::RefCell;
 use std::ops::Range;

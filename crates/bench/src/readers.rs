@@ -1,5 +1,5 @@
 //! `bench readers` measures the controller's cost of streaming one large entry to change stream
-//! readers.
+//! readers: its CPU time until all readers and databases have the entry, and the slowest heartbeat.
 
 use std::path::PathBuf;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};

@@ -1,5 +1,8 @@
 //! `bench scale` measures how memory use, startup time and latency grow on the way to a million
 //! partitions.
+//!
+//! Memory is a node's growth, excluding mapped files. A fencing lasts until all of the broker's
+//! partitions have new leaders.
 
 use std::convert::Infallible;
 use std::path::PathBuf;

@@ -1,5 +1,7 @@
 //! Measures the time that the stall detector's decisions take, without the requests to the brokers.
 //! Run with `cargo bench -p dmq-detector --bench cost -- [partitions] [brokers]`.
+//! It leaves out applying a quarantine and the crash probes. The steps run back to back, so the
+//! CPU's caches are warmer than in a node.
 #![allow(clippy::print_stdout, reason = "benchmarks print their results")]
 #![allow(
     clippy::unwrap_used,

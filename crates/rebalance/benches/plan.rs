@@ -1,5 +1,6 @@
 //! Measures how long planning takes. Run with
 //! `cargo bench -p dmq-rebalance --bench plan -- [partitions] [brokers] [--only=TEXT]`.
+//! The time excludes reading the image and encoding the response.
 #![allow(clippy::print_stdout, reason = "benchmarks print their results")]
 #![allow(
     clippy::unwrap_used,

@@ -8,8 +8,8 @@ use super::memory_limit::MemoryLimit;
 use super::values::Values;
 
 /// The state gets a quarter of the available memory. Fencing a broker can take almost another
-/// quarter. The rest is for older versions held by snapshots and pinned lists, idempotency records
-/// and the buffers below. See `docs/concepts/performance.md` for measurements.
+/// quarter, as can replaying that entry. The rest is for older versions held by snapshots, database
+/// rebuilds and pinned lists (each up to half the state), idempotency records and the buffers below.
 const STATE_DIVISOR: u64 = 4;
 /// Lower bound on the budget, so that even a node with very little memory can start a cluster.
 const BUDGET_MIN: u64 = 4 << 20;
