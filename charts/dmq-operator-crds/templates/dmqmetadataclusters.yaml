@@ -596,7 +596,7 @@ spec:
                           messageExpression: "\"checksum is '\" + self.checksum + \"', but must be 64 hexadecimal digits\""
                           rule: "!has(self.checksum) || self.checksum.matches('^[0-9a-fA-F]{64}$')"
                       lastIncarnation:
-                        description: The last `incarnation` that the old quorum reported in `GET /quorum`, such as 2-00c0ffee00c0ffee. Required if that quorum was restored or recovered after the backup was taken; otherwise the new quorum reuses epochs that brokers have already seen. Always required if the quorum serves Kafka, except for a backup written by `kafka import`.
+                        description: The last `incarnation` that the old quorum reported in `GET /quorum`, such as 2-00c0ffee00c0ffee. Required if that quorum was restored or recovered after the backup was taken; otherwise the new quorum reuses epochs that brokers have already seen. Always required if the quorum serves Kafka, except for a backup written by `kafka import` or `kafka rebuild`.
                         maxLength: 40
                         minLength: 1
                         type: string
@@ -865,7 +865,7 @@ spec:
                     minimum: 1
                     type: integer
                   saslMechanisms:
-                    description: SASL mechanisms for clients without a certificate. `PLAIN` checks the accounts of `spec.auth`. Changes trigger a rolling restart.
+                    description: SASL mechanisms for clients without a certificate. `PLAIN` checks the accounts of `spec.auth` and `kafka.sasl-plain-users-file`. Changes trigger a rolling restart.
                     items:
                       description: A SASL mechanism.
                       enum:

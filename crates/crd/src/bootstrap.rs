@@ -30,7 +30,8 @@ pub struct RestoreFrom {
     /// The last `incarnation` that the old quorum reported in `GET /quorum`, such as
     /// 2-00c0ffee00c0ffee. Required if that quorum was restored or recovered after the backup was
     /// taken; otherwise the new quorum reuses epochs that brokers have already seen. Always
-    /// required if the quorum serves Kafka, except for a backup written by `kafka import`.
+    /// required if the quorum serves Kafka, except for a backup written by `kafka import` or
+    /// `kafka rebuild`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 40))]
     pub last_incarnation: Option<String>,

@@ -40,7 +40,7 @@ pub struct Kafka {
     /// trigger a rolling restart.
     pub allow_everyone_if_no_acl_found: bool,
     /// SASL mechanisms for clients without a certificate. `PLAIN` checks the accounts of
-    /// `spec.auth`. Changes trigger a rolling restart.
+    /// `spec.auth` and `kafka.sasl-plain-users-file`. Changes trigger a rolling restart.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 3), transform = set_list)]
     pub sasl_mechanisms: Vec<SaslMechanism>,
