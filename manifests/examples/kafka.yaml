@@ -112,6 +112,8 @@ spec:
   # The operator replaces the pods, whenever the controller says that one may stop.
   updateStrategy:
     type: OnDelete
+    # An existing StatefulSet has a default here, which Kubernetes rejects together with OnDelete.
+    rollingUpdate: null
   selector:
     matchLabels:
       app.kubernetes.io/name: kafka

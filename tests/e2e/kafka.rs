@@ -11,6 +11,7 @@ mod pods;
 mod rebuild;
 mod restarts;
 mod settings;
+mod upgrade;
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::checkout;
@@ -56,7 +57,7 @@ fn run_steps(namespace: &str) -> anyhow::Result<()> {
         done.with_context(|| format!("step failed: {what}"))?;
     }
     cluster.finish()?;
-    let example = checkout().join("manifests/examples/kafka.yaml");
+    let example = checkout().join(pods::EXAMPLE);
     let file = format!("--filename={}", example.display());
     pods::stop_cleanly(namespace, || kubectl(&["delete", &file, "-n", namespace]))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::path::Path;
 use std::thread;
 use std::time::Instant;
 
@@ -19,6 +20,7 @@ use super::driver::Driver;
 
 /// Built by `cargo xtask images --with-kafka`.
 pub(crate) const IMAGE: &str = "localhost/kafka:test";
+pub(super) const EXAMPLE: &str = "manifests/examples/kafka.yaml";
 const GUIDE: &str = "docs/guides/kafka-kubernetes.md";
 const CLIENT: &str = "client";
 pub(crate) const BOOTSTRAP: &str = "kafka:9092";
@@ -208,7 +210,12 @@ pub(crate) fn apply_all(ns: &str, objects: &[Value]) -> anyhow::Result<()> {
 
 /// Returns the example with the local image and smaller resources, and the client's manifests.
 pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
-    let text = fs::read_to_string(checkout().join("manifests/examples/kafka.yaml"))?;
+    manifests_of(&checkout())
+}
+
+/// Like [`manifests`], with the example in another copy of the sources.
+pub(super) fn manifests_of(sources: &Path) -> anyhow::Result<Vec<Value>> {
+    let text = fs::read_to_string(sources.join(EXAMPLE))?;
     let documents = text.split("\n---\n").map(serde_yaml::from_str);
     let objects = documents.collect::<Result<Vec<Value>, _>>();
     let mut objects = objects.map_err(|error| anyhow!("the example is invalid: {error}"))?;

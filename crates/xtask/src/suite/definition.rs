@@ -68,6 +68,11 @@ impl Need {
     fn is_for(self, test: &str) -> bool {
         match self {
             Self::ReleaseBuild => false,
+            Self::Release(Release::NEWEST) | Self::LatestReleaseImages | Self::LatestReleaseCtl
+                if test.starts_with("kafka::upgrade::") =>
+            {
+                true
+            }
             Self::Release(_) | Self::LatestReleaseImages => {
                 test.starts_with("upgrade::") || test.contains("release_")
             }
