@@ -85,8 +85,9 @@ pub(crate) fn lint(names: &[String]) -> anyhow::Result<()> {
         let verdict = check().unwrap_or_else(|error| Verdict::Failed(format!("{error:#}")));
         summary.push(match verdict {
             Verdict::Passed => format!("lint {name}: ok"),
-            Verdict::NotRun(why) => format!("lint {name}: not run: {why}"),
-            Verdict::Failed(why) => {
+            // A contributor can work without a tool, but CI must not pass without it.
+            Verdict::NotRun(why) if !in_ci() => format!("lint {name}: not run: {why}"),
+            Verdict::NotRun(why) | Verdict::Failed(why) => {
                 failed += 1;
                 format!("lint {name}: FAILED\n{why}")
             }
