@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use base64::Engine as _;
 use dmq_api::client::http_builder;
-use rustix::process::{Pid, Signal, geteuid, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
 use crate::local::{Process, WAIT_TIMEOUT, free_port, wait_until};
@@ -16,8 +16,11 @@ pub const TAB: char = '\u{e004}';
 pub const ENTER: char = '\u{e007}';
 pub const ESCAPE: char = '\u{e00c}';
 
-const FLAGS: [&str; 10] = [
+const FLAGS: [&str; 11] = [
     "--headless",
+    // The sandbox fails as root, and where AppArmor restricts user namespaces, as on Ubuntu. The
+    // browser loads only our own pages.
+    "--no-sandbox",
     "--disable-gpu",
     "--disable-quic",
     "--no-first-run",
@@ -57,13 +60,8 @@ impl Browser {
             Ok(browser.http.get(&status).send().await.ok())
         })
         .await?;
-        // Chromium cannot run as root with the sandbox enabled.
-        let flags: Vec<&str> = FLAGS
-            .into_iter()
-            .chain(geteuid().is_root().then_some("--no-sandbox"))
-            .collect();
         let capabilities =
-            json!({"capabilities": {"alwaysMatch": {"goog:chromeOptions": {"args": flags}}}});
+            json!({"capabilities": {"alwaysMatch": {"goog:chromeOptions": {"args": FLAGS}}}});
         let created = browser.call("session", capabilities).await?;
         browser.session = format!(
             "{}/session/{}",

@@ -7,10 +7,11 @@ pub use docker::Docker;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io::Read as _;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use flate2::read::MultiGzDecoder;
 use serde_json::Value;
 
 /// An image archive loaded into memory.
@@ -137,11 +138,18 @@ impl Archive {
         Ok(())
     }
 
-    fn layers(&self) -> anyhow::Result<Vec<&[u8]>> {
+    /// Docker's containerd store exports a pulled image's layers still compressed.
+    fn layers(&self) -> anyhow::Result<Vec<Box<dyn Read + '_>>> {
         let layers = self.manifest["Layers"]
             .as_array()
             .context("manifest has no layers")?;
-        layers.iter().map(|layer| self.blob(layer)).collect()
+        let open = |name| -> anyhow::Result<Box<dyn Read>> {
+            Ok(match self.blob(name)? {
+                blob @ [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(blob)),
+                blob => Box::new(blob),
+            })
+        };
+        layers.iter().map(open).collect()
     }
 
     fn blob(&self, name: &Value) -> anyhow::Result<&[u8]> {
@@ -163,4 +171,37 @@ pub fn path_of(reference: &str) -> anyhow::Result<PathBuf> {
     let path = images[reference].as_str();
     let path = path.with_context(|| format!("image {reference} not found in {images}"))?;
     Ok(PathBuf::from(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use flate2::Compression;
+    use flate2::read::GzEncoder;
+    use serde_json::json;
+
+    use super::*;
+
+    fn layer_with(name: &str) -> Vec<u8> {
+        let mut header = tar::Header::new_gnu();
+        header.set_mode(0o644);
+        header.set_uid(0);
+        header.set_gid(0);
+        header.set_size(0);
+        let mut builder = tar::Builder::new(Vec::new());
+        builder.append_data(&mut header, name, &[][..]).unwrap();
+        builder.into_inner().unwrap()
+    }
+
+    #[test]
+    fn layers_are_read_with_and_without_compression() {
+        let (first, mut compressed) = (layer_with("first"), Vec::new());
+        let mut encoder = GzEncoder::new(&first[..], Compression::fast());
+        encoder.read_to_end(&mut compressed).unwrap();
+        let archive = Archive {
+            files: [("a".into(), compressed), ("b".into(), layer_with("second"))].into(),
+            manifest: json!({"Layers": ["a", "b"]}),
+        };
+        let names: Vec<String> = archive.contents().unwrap().into_keys().collect();
+        assert_eq!(names, ["first", "second"]);
+    }
 }
