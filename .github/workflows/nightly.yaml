@@ -52,6 +52,9 @@ jobs:
   conformance:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    env:
+      # The default of two JVMs per core could exhaust the runner's 16 GB.
+      DMQ_CONFORMANCE_JOBS: "4"
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -59,9 +62,10 @@ jobs:
       - uses: ./.github/actions/cache
       - name: Run Kafka's own tests (root)
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --verbose conformance
+  # Builds the release and earlier ones, and then runs every test in turn on one cluster.
   kind:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -72,7 +76,7 @@ jobs:
         run: cargo xtask test --verbose kube e2e --provider kind
   dockerfile:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -69,6 +69,20 @@ jobs:
             kill $!
             wait $!
           done
+      - name: Start the operator, with an API server that is down
+        shell: bash
+        run: |
+          cat > "$RUNNER_TEMP/kubeconfig" <<EOF
+          current-context: down
+          contexts: [{name: down, context: {cluster: down}}]
+          clusters: [{name: down, cluster: {server: "https://127.0.0.1:6443"}}]
+          EOF
+          for dir in target/binaries/*/static; do
+            KUBECONFIG="$RUNNER_TEMP/kubeconfig" "$dir/dmq-operator" &
+            curl --fail --retry 30 --retry-delay 1 --retry-connrefused http://127.0.0.1:8081/metrics
+            kill $!
+            wait $!
+          done
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: binaries-${{ matrix.runner }}

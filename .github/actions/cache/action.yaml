@@ -34,6 +34,10 @@ runs:
         # Without this, .ci/run would build in a different directory than the other jobs.
         echo "CARGO_TARGET_DIR=$GITHUB_WORKSPACE/target" >> "$GITHUB_ENV"
         echo "CARGO_INCREMENTAL=0" >> "$GITHUB_ENV"
+    # A runner guarantees only 14 GB, which the builds and the images can exceed.
+    - if: inputs.save != 'true' && runner.environment == 'github-hosted'
+      shell: bash
+      run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
     - id: restore
       if: inputs.save != 'true'
       uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5

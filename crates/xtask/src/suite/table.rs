@@ -232,7 +232,7 @@ pub(super) const SUITES: [Suite; 25] = [
         needs: &[Need::Server, Need::Memory, Need::KafkaTests],
         long: Form {
             needs: &[Need::AllKafkaTests],
-            ..Form::whole(2400)
+            ..Form::whole(2700)
         },
         short: Some(Form::whole(120)),
         shows_output: true,
@@ -323,11 +323,13 @@ pub(super) const SUITES: [Suite; 25] = [
         long: Form {
             needs: &[
                 Need::Release(Release::FIRST),
+                Need::Release(Release::NEWEST),
+                Need::LatestReleaseCtl,
                 Need::LatestReleaseImages,
                 Need::ReleaseBuild,
                 Need::KafkaImage,
             ],
-            ..Form::whole(1500)
+            ..Form::whole(7200)
         },
         short: Some(Form {
             arguments: &["lifecycle::", "tour::", "replace::", "demo::"],
