@@ -5,6 +5,24 @@
 //!
 //! Reading order: `round` (what a seed selects), `trial` (the course of a round), `procedures`,
 //! `outages` (the faults), `advice` and `records` (what must survive).
+//!
+//! `random_rounds` reads these variables:
+//!
+//! - `DMQ_SOAK_MINUTES`: how long to start new rounds. The default is 3.
+//! - `DMQ_TEST_SEED`: seed N runs the rounds from 1000 × N. The default is 1.
+//! - `DMQ_SOAK_ROUNDS`: replays only these rounds, such as `1004,1017`.
+//!
+//! For a longer run, or to test the server that `DMQ_METADATA_BIN` names, run Cargo directly:
+//!
+//! ```sh
+//! cargo build --profile long --package dmq-node --package dmq-ctl
+//! DMQ_TEST_KAFKA_OLDEST=/opt/kafka-4.0.2 DMQ_TEST_KAFKA_NEWEST=/opt/kafka-4.4.0 \
+//!   DMQ_RELEASE_4_BIN=/opt/dmq-0.3.0/dmq-metadata DMQ_SOAK_MINUTES=60 \
+//!   cargo test --workspace --profile long --test kafka -- --ignored --nocapture random_rounds
+//! ```
+//!
+//! A failed round prints the cluster's state and keeps its files, and the run continues on a new
+//! cluster.
 #![allow(clippy::print_stdout, reason = "test output reports each round")]
 
 mod advice;
