@@ -11,7 +11,8 @@ final class Expectations {
     /** The rows of the manual's table. All but the first can head a section of the list. */
     enum Kind {
         PASSED("Passed"),
-        DIFFERS("Failed, and apply"),
+        TOKENS("Failed, because delegation tokens are not supported"),
+        DIFFERS("Failed for another reason, and apply"),
         WORDING("Only the wording of an error differs"),
         WHITE_BOX("Look inside the controller"),
         PLUGIN("Need a Java plugin on the controller"),
