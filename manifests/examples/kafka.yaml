@@ -1,6 +1,7 @@
 # A small Apache Kafka cluster: a quorum in place of KRaft controllers, and three stock brokers. It
 # shows how to bring your own StatefulSet; see docs/guides/kafka-kubernetes.md. Otherwise, use the
-# chart in charts/dmq-kafka.
+# chart in charts/dmq-kafka. This file is not generated from the chart, whose names, listeners and
+# selectors would break existing installations.
 #
 #   kubectl apply --filename manifests/examples/kafka.yaml
 #
