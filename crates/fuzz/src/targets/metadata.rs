@@ -13,6 +13,7 @@ use dmq_metadata::{
 };
 use uuid::Uuid;
 
+use super::PROTOBUF_MEMORY_FACTOR;
 use crate::{Target, Verdict};
 
 /// Decodes an entry payload and applies it.
@@ -30,9 +31,7 @@ pub(super) const CHANGES: Target = Target {
     run: run_changes,
     seeds: seeds_of_changes,
     memory_base: 64 << 10,
-    // An empty change takes 2 bytes of input and 360 of memory, and a growing `Vec` briefly holds
-    // three times its contents.
-    memory_factor: 640,
+    memory_factor: PROTOBUF_MEMORY_FACTOR,
 };
 
 pub(super) const OUTCOME: Target = Target {
@@ -40,7 +39,7 @@ pub(super) const OUTCOME: Target = Target {
     run: run_outcome,
     seeds: seeds_of_outcomes,
     memory_base: 64 << 10,
-    memory_factor: 256,
+    memory_factor: PROTOBUF_MEMORY_FACTOR,
 };
 
 /// Checks that a decoded envelope survives a round trip, then applies it and checks the same for

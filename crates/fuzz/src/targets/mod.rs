@@ -24,6 +24,11 @@ mod snapshot_file;
 
 use crate::Target;
 
+/// The memory limit for a list of large Protobuf messages, per byte of input. An empty message takes
+/// 2 bytes of input and up to 512 of memory, and a `Vec` that has just doubled and is then copied
+/// holds four times its contents. The `empty-*` files in the corpus are this worst case.
+const PROTOBUF_MEMORY_FACTOR: usize = 1024;
+
 /// Encodes a length prefix. Inputs are far shorter than 4 GiB, so it always fits.
 fn length(bytes: &[u8]) -> [u8; 4] {
     u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_le_bytes()

@@ -10,6 +10,7 @@ use dmq_runtime::peer::{
 use prost::Message as _;
 use proto::message::Body;
 
+use super::PROTOBUF_MEMORY_FACTOR;
 use crate::{Target, Verdict};
 
 pub(super) const TARGET: Target = Target {
@@ -17,7 +18,7 @@ pub(super) const TARGET: Target = Target {
     run,
     seeds,
     memory_base: 256 << 10,
-    memory_factor: 256,
+    memory_factor: PROTOBUF_MEMORY_FACTOR,
 };
 
 /// Feeds the input to every decoder, since the same bytes often parse as several protobuf messages.
