@@ -172,7 +172,7 @@ impl StallDetector {
         }
     }
 
-    /// Returns the evidence against the active brokers, and adds those that keep up to `well`.
+    /// Returns the evidence against the active brokers, and adds those without a stall to `well`.
     fn diagnose(
         &mut self,
         seen: &Observations<'_>,
@@ -192,8 +192,12 @@ impl StallDetector {
             if !seen.image.is_active(id) {
                 symptoms.clear();
             } else if let Some(diagnosis) = symptoms.diagnose(seen, &traffic, focus, isolated) {
+                // Bursts make healthy followers lag too, and could prolong a probation forever.
+                let is_only_slow = diagnosis.1 == Some(Obstacle::OnlySlow);
                 diagnoses.insert(id, diagnosis);
-                continue;
+                if !is_only_slow {
+                    continue;
+                }
             }
             if symptoms.is_well(seen, &traffic) {
                 well.insert(id);

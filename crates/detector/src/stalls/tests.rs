@@ -323,6 +323,20 @@ fn repeated_failures_back_off_until_they_are_forgotten() {
 }
 
 #[test]
+fn lag_within_the_isr_does_not_prolong_probation() {
+    let mut cluster = Cluster::new(3, 120);
+    cluster.set(1, PAUSED);
+    cluster.expect(1, QUARANTINED, 4);
+    cluster.set(1, &[]);
+    cluster.expect(1, PROBATION, 17);
+    cluster.run(5);
+    cluster.set(1, &[Slow]);
+    cluster.run(20);
+    assert_eq!(cluster.obstacles(), [(1, Obstacle::OnlySlow)]);
+    cluster.expect(1, None, 15);
+}
+
+#[test]
 fn backoff_is_shorter_while_a_partition_has_one_copy() {
     let mut cluster = with_quarantine(2);
     for backoff in [3, 6, 12, 24, 48, 60, 60] {
