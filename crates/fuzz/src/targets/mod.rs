@@ -24,9 +24,9 @@ mod snapshot_file;
 
 use crate::Target;
 
-/// The memory limit for a list of large Protobuf messages, per byte of input. An empty message takes
-/// 2 bytes of input and up to 512 of memory, and a `Vec` that has just doubled and is then copied
-/// holds four times its contents. The `empty-*` files in the corpus are this worst case.
+/// The memory limit for a list of Protobuf messages, per byte of input. An empty message takes 2
+/// bytes of input, and is allowed 512 in memory. A `Vec` that has just doubled and is then
+/// reallocated holds four times its contents, as with the `empty-*` files in the corpus.
 const PROTOBUF_MEMORY_FACTOR: usize = 1024;
 
 /// Encodes a length prefix. Inputs are far shorter than 4 GiB, so it always fits.
