@@ -153,7 +153,9 @@ impl Probation {
         }
         let (well_for, backoff) = (seen.age(case.well_since), backoff(timeout, strikes));
         if stage == Stage::Probation {
-            return (well_for >= backoff * 2).then(|| enter(None));
+            // The broker may have left an ISR since the last scan.
+            let is_in_sync = || Scan::new(seen, broker.id).smallest_isr.is_none();
+            return (well_for >= backoff * 2 && is_in_sync()).then(|| enter(None));
         }
         let assessment = &scan.assessment;
         if assessment.lagging.is_empty() {

@@ -337,6 +337,23 @@ fn lag_within_the_isr_does_not_prolong_probation() {
 }
 
 #[test]
+fn broker_that_has_just_left_an_isr_stays_on_probation() {
+    let mut cluster = with_quarantine(3);
+    cluster.set(1, &[]);
+    cluster.expect(1, PROBATION, 17);
+    cluster.run(5);
+    // Its leader drops it after 30 seconds, and the failover makes its probation end after 31.
+    cluster.set(1, &[CutFrom(2)]);
+    cluster.run(1);
+    cluster.detector = StallDetector::default();
+    cluster.run(4);
+    // This restarts the scans, so that none is due in between.
+    cluster.register(4);
+    cluster.run(40);
+    assert_eq!(cluster.stage(1), PROBATION);
+}
+
+#[test]
 fn backoff_is_shorter_while_a_partition_has_one_copy() {
     let mut cluster = with_quarantine(2);
     for backoff in [3, 6, 12, 24, 48, 60, 60] {

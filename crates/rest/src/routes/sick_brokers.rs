@@ -61,7 +61,7 @@ fn of_quarantine(image: &Image, id: BrokerId, stored: &Quarantine) -> BrokerProb
     if stored.stage == Stage::Probation {
         let message = format!(
             "broker {id} is on probation after a quarantine{reason}; the controller lets it lead \
-             again once it has kept up"
+             again once it has stayed in sync"
         );
         return FindingKind::BrokerOnProbation.finding(message, details);
     }

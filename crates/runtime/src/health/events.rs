@@ -177,7 +177,7 @@ fn describe(broker: u32, quarantine: Option<&Quarantine>) -> String {
     };
     match (quarantine.stage, quarantine.origin) {
         (Stage::Probation, _) => {
-            format!("Broker {broker} is on probation, and is released once it has kept up")
+            format!("Broker {broker} is on probation, and is released once it has stayed in sync")
         }
         (Stage::Quarantined, Origin::Automatic) => {
             format!("Broker {broker} was quarantined ({reason}); check its disks and network")
