@@ -49,8 +49,11 @@ jobs:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
-    # The Dockerfile's base image. Binaries built on the runner itself would need a newer glibc.
-    container: rust:1.95.0-bookworm
+    container:
+      # The Dockerfile's base image. Binaries built on the runner itself would need a newer glibc.
+      image: rust:1.95.0-bookworm
+      # `dmqctl check` fails on an almost full disk, which the runner's may be after the build.
+      options: --tmpfs /scratch
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -63,7 +66,7 @@ jobs:
         shell: bash
         run: |
           for dir in target/binaries/*/{static,dynamic}; do
-            "$dir/dmq-metadata" dev --fresh --data-dir "$RUNNER_TEMP/quorum" < /dev/null &
+            "$dir/dmq-metadata" dev --fresh --data-dir /scratch/quorum < /dev/null &
             timeout 120 sh -c "until $dir/dmqctl topics create smoke --replication-factor 3; do sleep 1; done"
             timeout 120 sh -c "until $dir/dmqctl check; do sleep 1; done"
             kill $!

@@ -86,9 +86,6 @@ mod tests {
         let after = |prefix: &str| dockerfile.lines().find_map(|it| it.strip_prefix(prefix));
         let base = after("FROM ").unwrap().trim_end_matches(" AS build");
         let base = base.replace("${RUST}", after("ARG RUST=").unwrap());
-        assert!(
-            workflow().contains(&format!("container: {base}\n")),
-            "{base}"
-        );
+        assert!(workflow().contains(&format!("image: {base}\n")), "{base}");
     }
 }
