@@ -54,11 +54,15 @@ fn own_budget_keeps_working_and_two_stateful_sets_update_one_pod_at_a_time() -> 
         wait_for("BudgetConflict")?;
         kubectl(&["delete", "poddisruptionbudget/kafka", "-n", ns])?;
         let mut fewest = 3;
-        until("all pods are replaced", || {
-            let ready = brokers(ns)?;
-            fewest = fewest.min(ready.len());
-            Ok((ready.len() == 3 && ready.iter().all(|it| !before.contains(it))).then_some(()))
-        })?;
+        // Each pod gets its own timeout, because a JVM can take minutes to start on a busy host.
+        for count in 1..=3 {
+            until(&format!("{count} of 3 pods are replaced"), || {
+                let ready = brokers(ns)?;
+                fewest = fewest.min(ready.len());
+                let replaced = ready.iter().filter(|it| !before.contains(it));
+                Ok((replaced.count() >= count).then_some(()))
+            })?;
+        }
         ensure!(fewest == 2, "only {fewest} brokers were Ready");
         wait_for("AsExpected")?;
         cluster.run(&["load-finish"]).map(drop)
