@@ -15,8 +15,8 @@ use super::settle;
 
 const PREVIOUS: Release = Release::NEWEST;
 const TOPIC: &str = "drained";
-/// A throttled follower still gets a megabyte whenever its quota window has passed, so a copy of
-/// this size takes more than ten minutes.
+/// A throttled follower still gets a megabyte whenever its quota window has passed, so the two
+/// copies take about 25 minutes.
 const PARTITION_BYTES: &str = "80000000";
 const SLOW_RATE: u64 = 10_000;
 
@@ -43,22 +43,22 @@ fn run(operator: &Operator, ns: &str, sources: &Path) -> anyhow::Result<()> {
     cluster.run(&["load-start", TOPIC])?;
     cluster.run(&["load-fill", "2", PARTITION_BYTES])?;
     let mut drain = start_released_drain(&cluster)?;
-    until("a throttled move has started", || {
-        drain.check()?;
-        is_moving_slowly(&cluster.quorum).map(Some)
-    })?;
+    expect_slow_drain(&cluster.quorum, &mut drain)?;
 
     cluster.announce("upgrading the operator and the quorum");
     operator.replace_with(&chart("dmq-operator"))?;
     wait_upgraded(&cluster.quorum)?;
     cluster.verify()?;
+    // The released plugin does not reopen its port-forward, so it must be run again.
+    drain.kill()?;
     is_moving_slowly(&cluster.quorum)?;
-    drain.check()?;
+    drain = start_released_drain(&cluster)?;
+    expect_slow_drain(&cluster.quorum, &mut drain)?;
 
     cluster.announce("applying the new example");
     apply_new_example(&mut cluster)?;
     cluster.verify()?;
-    is_moving_slowly(&cluster.quorum)?;
+    expect_slow_drain(&cluster.quorum, &mut drain)?;
 
     cluster.announce("finishing the drain with this build");
     drain.kill()?;
@@ -83,8 +83,10 @@ fn start_released_drain(cluster: &Cluster) -> anyhow::Result<Process> {
     let server = server.context("DMQ_RELEASE_4_BIN is not set")?;
     let (shell, ns) = (&cluster.shell, cluster.quorum.namespace());
     let plugin = shell.dir().join("released/kubectl-dmq");
-    std::fs::create_dir(plugin.with_file_name(""))?;
-    std::os::unix::fs::symlink(server.with_file_name("dmqctl"), &plugin)?;
+    if !plugin.exists() {
+        std::fs::create_dir(plugin.with_file_name(""))?;
+        std::os::unix::fs::symlink(server.with_file_name("dmqctl"), &plugin)?;
+    }
     let line = format!(
         "exec released/kubectl-dmq brokers drain 3 -n {ns} --throttle {SLOW_RATE} --wave-size 1 \
          --max-disk-percent 100"
@@ -92,17 +94,29 @@ fn start_released_drain(cluster: &Cluster) -> anyhow::Result<Process> {
     Process::start(&mut shell.command(&line), shell.dir().join("drain.log"))
 }
 
+/// Retries, because nothing moves between two waves.
+fn expect_slow_drain(quorum: &Quorum, drain: &mut Process) -> anyhow::Result<()> {
+    until("the drain is running a throttled move", || {
+        drain.check()?;
+        is_moving_slowly(quorum).map(Some)
+    })
+}
+
 fn is_moving_slowly(quorum: &Quorum) -> anyhow::Result<()> {
-    let moving = &quorum.read("meta", "/reassignments")?["partitions"];
-    ensure!(moving.as_array().map(Vec::len) == Some(1), "{moving}");
+    // The released plugin starts the second move early if the first waits for a fenced broker.
+    let response = quorum.read("meta", "/reassignments")?;
+    let moving = response["partitions"].as_array().context("no partitions")?;
+    ensure!(!moving.is_empty(), "nothing is moving");
     let throttles = throttles(quorum)?;
+    // The previous release marks a throttle as its own with one additional byte per second.
+    let rates = (Some(SLOW_RATE), Some(SLOW_RATE + 1));
     let is_slow = |id: &Value| {
         let mut brokers = throttles.brokers.iter();
-        brokers.any(|it| *id == it.id && it.leader_rate == Some(SLOW_RATE))
+        brokers.any(|it| *id == it.id && (it.leader_rate, it.follower_rate) == rates)
     };
     let is_listed = throttles.topics.iter().any(|it| it.topic_name == TOPIC);
     ensure!(
-        is_listed && is_slow(&moving[0]["addingReplicas"][0]),
+        is_listed && moving.iter().all(|it| is_slow(&it["addingReplicas"][0])),
         "{throttles:?}"
     );
     Ok(())
