@@ -1,7 +1,8 @@
 //! Decides what a move job does next. See `docs/development/move-jobs.md`.
 //!
 //! Below feature level 8, a write's transaction may take effect while its edit is lost. A step must
-//! therefore be able to work out from the image what the previous one did.
+//! therefore be able to work out from the image what the previous one did. What the image cannot
+//! show, such as who reverted a copy, is recorded beforehand.
 
 pub(crate) mod draft;
 mod finish;

@@ -1,4 +1,7 @@
 //! The controller configs of feature level 7, and what must hold when they change.
+//!
+//! Level 6 stores their names as open-ended broker configs. Their values therefore stay out of the
+//! state hash, which sees only whether they are set.
 
 use super::lookup::is_well_formed;
 use super::table::{GROUP_NAMES, LEVEL_7_CLUSTER_CONFIGS, TOPIC_NAMES};

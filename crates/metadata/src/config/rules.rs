@@ -1,5 +1,8 @@
 //! Which names and values a cluster accepts. Up to feature level 6, only the tables decide that.
 //! From level 7, the controller configs do too.
+//!
+//! A command that level 6 would reject before it reaches the log, or would decode differently,
+//! requires level 7.
 
 use super::ConfigKind::{Decimal, Integer, OrderedWords, Ratio, Words};
 use super::lookup::{cluster_wide, is_well_formed, unknown_in};

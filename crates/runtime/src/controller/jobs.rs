@@ -1,5 +1,11 @@
 //! Runs move jobs on the controller. [`dmq_rebalance::jobs`] makes the decisions, this file commits
 //! them, and `tasks` asks for them periodically. See `docs/development/move-jobs.md`.
+//!
+//! Below feature level 8, other nodes may be unable to apply a job's entries. The controller then
+//! keeps the jobs in memory, proposes only each write's transaction, and applies the edit itself.
+//! If the transaction's outcome is unknown, the edit is dropped. What must be restored after a move
+//! is still durable, in forms that a rollback understands. At level 8, the controller converts them
+//! to records, and replicates the jobs that it had in memory.
 
 mod tasks;
 
