@@ -4,8 +4,8 @@
 //! Below feature level 8, other nodes may be unable to apply a job's entries. The controller then
 //! keeps the jobs in memory, proposes only each write's transaction, and applies the edit itself.
 //! If the transaction's outcome is unknown, the edit is dropped. What must be restored after a move
-//! is still durable, in forms that a rollback understands. At level 8, the controller converts them
-//! to records, and replicates the jobs that it had in memory.
+//! is still durable, in forms that a rollback understands. At level 8, the controller converts
+//! those forms to records, and replicates the jobs that it had in memory.
 
 mod tasks;
 
