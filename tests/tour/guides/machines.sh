@@ -67,14 +67,16 @@ sleep() {
   command sleep 0.2
 }
 
-# A script reaches `dmqctl check` sooner than a reader would, so let the quorum settle. A wait
-# gets a limit, so that it fails instead of hanging.
+# Fails at the deadline instead of hanging. `timeout` would treat 0 as no limit.
+with_deadline() {
+  timeout --foreground --verbose $((DEADLINE > EPOCHSECONDS ? DEADLINE - EPOCHSECONDS : 1)) "$@"
+}
+
+# A script reaches `dmqctl check` sooner than a reader would, so let the quorum settle.
 dmqctl() {
   if [[ $1 == check ]]; then
-    until command dmqctl "$@"; do sleep; done
-  elif [[ $1 == quorum && $2 == wait ]]; then
-    command dmqctl "$@" --max-wait $((DEADLINE > EPOCHSECONDS ? DEADLINE - EPOCHSECONDS : 0))
+    until with_deadline dmqctl "$@"; do sleep; done
   else
-    command dmqctl "$@"
+    with_deadline dmqctl "$@"
   fi
 }

@@ -241,12 +241,12 @@ add_broker_6() {
 }
 
 # Reports the new replicas of all moving partitions as in sync, as their leaders would. A report
-# that is rejected is repeated in the next round.
+# that is rejected, as after a failover, is repeated in the next round.
 play_leaders() {
   local node brokers number report
-  node=$(controller)
-  brokers=$(api "$node" brokers)
+  brokers=$(api "$(controller)" brokers)
   while sleep; do
+    node=$(controller)
     api "$node" reassignments | jq -r --argjson brokers "$brokers" '.partitions[]? | . as $row |
       ($brokers[] | select(.id == $row.leaderId)) as $leader | "\(.partitionId) \({
         brokerId: .leaderId, brokerEpoch: $leader.brokerEpoch, leaderEpoch, partitionEpoch,
@@ -313,7 +313,7 @@ stop_broker_4() {
 
 expect_no_broker_4() {
   expect "the brokers" "2 3 5 6" "$(dmqctl brokers list -o name | xargs)"
-  expect "the partitions" '' "$(dmqctl partitions list --broker 4 -o name)"
+  expect "the partitions" 0 "$(dmqctl partitions list --broker 4 -o json | jq length)"
 }
 
 # Four replicas need four brokers, so broker 7 takes the place of broker 5.
@@ -327,7 +327,7 @@ lose_broker_5() {
 expect_no_broker_5() {
   stop_leaders
   expect "the brokers" "2 3 6 7" "$(dmqctl brokers list -o name | xargs)"
-  expect "the partitions" '' "$(dmqctl partitions list --broker 5 -o name)"
+  expect "the partitions" 0 "$(dmqctl partitions list --broker 5 -o json | jq length)"
 }
 
 expect_quarantined_broker_2() {
