@@ -63,9 +63,8 @@ pub(super) fn up(
             if cluster.kubeconfig().exists() {
                 fs::remove_file(cluster.kubeconfig())?;
             }
-            let words = ["create", "cluster", "--wait", "5m", "--config"];
-            let mut create = kind(cluster, &words);
-            create.arg(&mark);
+            let mut create = kind(cluster, &["create", "cluster", "--wait", "5m"]);
+            create.arg("--config").arg(&mark);
             process::step("creating the kind cluster", create)?;
         }
         steps.announce("loading the images");
