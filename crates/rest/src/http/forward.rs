@@ -29,7 +29,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// An idle connection is probed at this interval and closed after two unanswered probes.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEPALIVE_RETRIES: u32 = 2;
-/// The connection is closed if sent data remains unacknowledged for this long.
+/// The connection is closed if sent data remains unacknowledged for this long. Only Linux has this
+/// socket option.
+#[cfg(target_os = "linux")]
 const TCP_USER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Well below the other node's idle timeout.
 const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -103,6 +105,7 @@ impl Forwarder {
         connector.set_keepalive(Some(KEEPALIVE_INTERVAL));
         connector.set_keepalive_interval(Some(KEEPALIVE_INTERVAL));
         connector.set_keepalive_retries(Some(KEEPALIVE_RETRIES));
+        #[cfg(target_os = "linux")]
         connector.set_tcp_user_timeout(Some(TCP_USER_TIMEOUT));
         let http = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
