@@ -125,7 +125,7 @@ spec:
   enableServiceLinks: false
   containers:
   - name: load
-    image: ghcr.io/dmq-io/dmq-load:0.4.0
+    image: ghcr.io/dmq-io/dmq-load:0.5.0
     imagePullPolicy: IfNotPresent
     args: [--node, {node}, --clients, '4', --pause-ms, '20']
     securityContext: {{runAsNonRoot: true, allowPrivilegeEscalation: false}}
