@@ -2097,7 +2097,7 @@ spec:
                     minLength: 1
                     type: string
                   resources:
-                    description: "Resource requests and limits for the node container, such as `{requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}`. Write fractional CPUs as 500m or as a quoted string (\"0.5\")."
+                    description: "Resource requests and limits for the node container, such as `{requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}`. Write fractional CPUs as 500m or as a quoted string (\"0.5\"). Without a request or limit, the request defaults to 100m for CPU and 256Mi for memory, unless the quorum was created before 0.5.0."
                     properties:
                       limits:
                         additionalProperties:
@@ -2557,7 +2557,7 @@ spec:
                             minLength: 1
                             type: string
                           resources:
-                            description: "Resource requests and limits for the sidecar, such as `{requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}`. Write fractional CPUs as 500m or as a quoted string (\"0.5\")."
+                            description: "Resource requests and limits for the sidecar, such as `{requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}`. Write fractional CPUs as 500m or as a quoted string (\"0.5\"). Without a request or limit, the request defaults to 25m for CPU and 128Mi for memory, unless the quorum was created before 0.5.0."
                             properties:
                               limits:
                                 additionalProperties:
