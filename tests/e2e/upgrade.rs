@@ -178,6 +178,10 @@ fn upgrade_nodes(quorum: &Quorum, spec: &str) -> anyhow::Result<()> {
     quorum.reapply(spec)?;
     let status = settled_at(quorum, env!("CARGO_PKG_VERSION"))?;
     assert_eq!(replaced(quorum, &before)?, 3, "{status:#}");
+    // A quorum from before the default requests does not get them, even with new pods.
+    for pod in quorum.pods()?.values() {
+        assert_eq!(pod["status"]["qosClass"], "BestEffort", "{pod:#}");
+    }
     until("the feature level is the highest supported one", || {
         let features = quorum.read("meta", "/features")?;
         Ok((features["featureLevel"] == features["supportedMax"]).then_some(()))
