@@ -16,14 +16,9 @@ pub struct Release {
 }
 
 impl Release {
-    pub const THIRD: Self = Self {
-        commit: "5e58af1d3ce8d3a9ebba512cd7d7749ffecee057",
-        version: "0.2.0",
-    };
-
     pub const NEWEST: Self = Self {
-        commit: "36068d650d37f80e243364846ab229b135dde04b",
-        version: "0.3.0",
+        commit: "653c733df272ccefe15cd46d43de4d72a73479c9",
+        version: "0.4.0",
     };
 
     /// Copies `path` of the release from the Git history to the same path in `directory`.

@@ -10,71 +10,97 @@ use anyhow::Context as _;
 use crate::process;
 use crate::workspace::{SERVER_BINARY, cache, cargo, root};
 
+/// A package and the name of its binary.
+type Binary = (&'static str, &'static str);
+
+const SERVER: Binary = ("dmq-node", SERVER_BINARY);
+const CTL: Binary = ("dmq-ctl", "dmqctl");
+const OPERATOR: Binary = ("dmq-operator", "dmq-operator");
+
 /// A released commit. `tests/golden` contains data written by it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Release {
+    /// Its number in `tests/golden` and in the names of tests.
+    pub number: u8,
     commit: &'static str,
     /// The environment variable that passes the server's path to tests.
     pub variable: &'static str,
+    /// What the tests run. These share one build and one directory.
+    binaries: &'static [Binary],
 }
 
 impl Release {
     /// Feature level 1, SQL schema 1.
     pub const FIRST: Self = Self {
+        number: 1,
         commit: "da8d0f1bc5be0fac5c4ca42c0386872d6f0a7fa0",
         variable: "DMQ_RELEASE_1_BIN",
+        binaries: &[SERVER],
     };
 
     /// Feature levels 2 to 5, SQL schema 2, backups.
     pub const SECOND: Self = Self {
+        number: 2,
         commit: "9d81c967e34a49cb6d46eaebc9fe3b4543dcb7bf",
         variable: "DMQ_RELEASE_2_BIN",
+        binaries: &[SERVER],
     };
 
     /// Version 0.2.0: feature level 6, SQL schema 3, the Kafka listener.
     pub const THIRD: Self = Self {
+        number: 3,
         commit: "5e58af1d3ce8d3a9ebba512cd7d7749ffecee057",
         variable: "DMQ_RELEASE_3_BIN",
+        binaries: &[SERVER],
     };
 
     /// Version 0.3.0: feature level 7.
-    pub const NEWEST: Self = Self {
+    pub const FOURTH: Self = Self {
+        number: 4,
         commit: "36068d650d37f80e243364846ab229b135dde04b",
         variable: "DMQ_RELEASE_4_BIN",
+        binaries: &[SERVER, CTL],
     };
 
-    /// Returns the path of the release's server, building it if it is not cached.
+    /// Version 0.4.0: feature level 8, the `dmq-kafka` chart.
+    pub const NEWEST: Self = Self {
+        number: 5,
+        commit: "653c733df272ccefe15cd46d43de4d72a73479c9",
+        variable: "DMQ_RELEASE_5_BIN",
+        binaries: &[SERVER, CTL, OPERATOR],
+    };
+
+    /// Returns the path of the release's server, building the release if it is not cached.
     pub fn server(self) -> anyhow::Result<PathBuf> {
-        // The `crash-points` feature lets tests use small log segments.
-        self.binary(SERVER_BINARY, "--features=dmq-log/crash-points")
+        self.binary(SERVER)
     }
 
-    /// Returns the path of the release's operator, building it if it is not cached.
+    /// Returns the path of the release's operator, which only the newest release builds.
     pub fn operator(self) -> anyhow::Result<PathBuf> {
-        self.binary("dmq-operator", "--package=dmq-operator")
+        self.binary(OPERATOR)
     }
 
-    /// Returns the path of the release's `dmqctl`, which is cached beside its server.
-    pub fn dmqctl(self) -> anyhow::Result<PathBuf> {
-        self.binary("dmqctl", "--package=dmq-ctl")
-    }
-
-    fn binary(self, name: &str, selection: &str) -> anyhow::Result<PathBuf> {
+    fn binary(self, (_, wanted): Binary) -> anyhow::Result<PathBuf> {
         let directory = cache()?.join("releases").join(self.short_commit());
         fs::create_dir_all(&directory)?;
         // Another run may be building the same release.
         let lock = fs::File::open(&directory)?;
         lock.lock()?;
-        let binary = directory.join(name);
-        if !binary.is_file() {
+        let is_cached = |(_, name): &Binary| directory.join(name).is_file();
+        if !self.binaries.iter().all(is_cached) {
             let sources = directory.join("sources");
             self.extract(&root(), &sources)?;
-            let title = format!("building {name} of release {}", self.short_commit());
-            process::step(&title, build(&sources, selection))?;
-            fs::rename(sources.join("target/debug").join(name), &binary)?;
+            let title = format!("building release {}", self.short_commit());
+            process::step(&title, build(&sources, self.binaries))?;
+            for (_, name) in self.binaries {
+                fs::rename(
+                    sources.join("target/debug").join(name),
+                    directory.join(name),
+                )?;
+            }
             fs::remove_dir_all(&sources)?;
         }
-        Ok(binary)
+        Ok(directory.join(wanted))
     }
 
     /// Returns whether this checkout contains the release's commit. Shallow clones and source
@@ -108,9 +134,13 @@ impl Release {
 
 /// Returns the build command. It does not optimise, because upgrade tests mostly wait for disks and
 /// elections.
-fn build(sources: &Path, selection: &str) -> Command {
+fn build(sources: &Path, binaries: &[Binary]) -> Command {
     let target = sources.join("target");
-    let mut build = cargo(&["build", "--locked", selection]);
+    // The `crash-points` feature lets tests use small log segments.
+    let mut build = cargo(&["build", "--locked", "--features=dmq-log/crash-points"]);
+    for (package, _) in binaries {
+        build.args(["--package", package]);
+    }
     build.args([
         "--config=profile.dev.opt-level=0",
         "--config=profile.dev.package.'*'.opt-level=0",

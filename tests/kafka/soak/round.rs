@@ -196,7 +196,7 @@ impl Overlap {
         strikes.sort_by_key(|strike| strike.point);
         // These are drawn last, so that the known rounds keep their seeds.
         for strike in &mut strikes {
-            // The previous release may report `healthy` despite a sick broker.
+            // A release before 0.4.0 may report `healthy` despite a sick broker.
             let has_old_nodes = procedure == Procedure::UpgradeQuorum && strike.point < POINTS - 1;
             if rng.once_in(5) && !has_old_nodes {
                 strike.fault = Fault::Sick(one_of(rng, &brokers), sickness(rng, layout));

@@ -16,10 +16,8 @@ pub(super) enum Need {
     /// Temporary files on tmpfs, if there is enough space. The tests assume a stable controller,
     /// and a stalled disk would cause a leader change.
     Memory,
-    /// The server binary of an earlier release, built from Git history.
+    /// The binaries of an earlier release, built from Git history.
     Release(Release),
-    /// The previous version's `dmqctl`, built from Git history.
-    LatestReleaseCtl,
     /// Images of the previous version's server and operator, built from Git history.
     LatestReleaseImages,
     /// The object stores and the proxy for backup tests.
@@ -68,15 +66,12 @@ impl Need {
     fn is_for(self, test: &str) -> bool {
         match self {
             Self::ReleaseBuild => false,
-            Self::Release(Release::NEWEST) | Self::LatestReleaseImages | Self::LatestReleaseCtl
-                if test.starts_with("kafka::upgrade::") =>
-            {
-                true
+            Self::Release(Release::NEWEST) | Self::LatestReleaseImages => {
+                test.contains("upgrade::") || test.starts_with("soak::random_rounds")
             }
-            Self::Release(_) | Self::LatestReleaseImages => {
-                test.starts_with("upgrade::") || test.contains("release_")
-            }
-            Self::LatestReleaseCtl => test.starts_with("moves::"),
+            Self::Release(Release::FIRST) if test.contains("first_release") => true,
+            Self::Release(Release::FOURTH) if test.starts_with("watcher::") => true,
+            Self::Release(release) => test.contains(&format!("release_{}", release.number)),
             Self::KafkaImage => test.starts_with("kafka::"),
             _ => true,
         }

@@ -147,7 +147,6 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
             memory::directory().map_or_else(Vec::new, |directory| path("TMPDIR", directory))
         }
         Need::Release(release) => path(release.variable, release.server()?),
-        Need::LatestReleaseCtl => Release::NEWEST.dmqctl().map(|_| Environment::new())?,
         Need::LatestReleaseImages => Release::NEWEST.operator().map(|_| Environment::new())?,
         Need::S3 => {
             install(&[("tinyproxy", "tinyproxy-bin")])?;

@@ -68,6 +68,7 @@ mod tests {
 
     use super::super::definition::Need;
     use super::*;
+    use crate::release::Release;
 
     #[test]
     fn every_test_target_is_run_by_cargo_test_or_by_a_suite() {
@@ -157,7 +158,9 @@ mod tests {
         };
         assert_eq!(extras("scale::test"), []);
         assert_eq!(extras("kafka::rebuild::test"), [Need::KafkaImage]);
-        assert!(extras("upgrade::test").contains(&Need::LatestReleaseImages));
+        let latest = [Need::Release(Release::NEWEST), Need::LatestReleaseImages];
+        assert_eq!(extras("upgrade::test"), latest);
+        assert!(extras("upgrade::first_release").contains(&Need::Release(Release::FIRST)));
         for suites in ["", "lint", "kafka e2e"] {
             assert!(chosen(&only(suites, "test")).is_err(), "{suites}");
         }

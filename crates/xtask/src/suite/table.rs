@@ -277,12 +277,12 @@ pub(super) const SUITES: [Suite; 25] = [
                 Need::Release(Release::FIRST),
                 Need::Release(Release::SECOND),
                 Need::Release(Release::THIRD),
-                Need::LatestReleaseCtl,
+                Need::Release(Release::FOURTH),
             ],
             ..Form::whole(240)
         },
         short: Some(Form {
-            arguments: &["release_4::", "rust_api::"],
+            arguments: &["release_5", "rust_api::"],
             ..Form::whole(120)
         }),
         is_optimised: true,
@@ -324,7 +324,6 @@ pub(super) const SUITES: [Suite; 25] = [
             needs: &[
                 Need::Release(Release::FIRST),
                 Need::Release(Release::NEWEST),
-                Need::LatestReleaseCtl,
                 Need::LatestReleaseImages,
                 Need::ReleaseBuild,
                 Need::KafkaImage,
