@@ -71,7 +71,7 @@ const TIMEOUT_SECONDS: u64 = 360;
 
 /// The two runs are concurrent, because both spend most of their time waiting.
 #[test]
-#[ignore = "needs a server, curl, jq and openssl: cargo xtask test tour"]
+#[ignore = "needs a server, curl, jq, openssl and systemd: cargo xtask test tour"]
 fn guides_work_in_sequence_with_and_without_tls() -> anyhow::Result<()> {
     std::thread::scope(|scope| {
         let plaintext = scope.spawn(|| follow_guides(false));

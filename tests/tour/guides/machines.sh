@@ -14,12 +14,27 @@ sudo() {
 
 systemctl() {
   local unit=${!#}
+  # The real systemd checks and links the unit. Only running it would need systemd as PID 1.
+  case $1 in
+    enable) verify_unit "$unit" && command systemctl --root="$PWD" enable "$unit" || return ;;
+    disable) command systemctl --root="$PWD" disable "$unit" || return ;;
+  esac
   case "${*:1:$#-1}" in
     start | 'enable --now') start_unit "$unit" ;;
     stop | 'disable --now') stop_service "$unit" ;;
     restart) stop_service "$unit" && start_unit "$unit" ;;
     *) echo "not simulated: systemctl $*" >&2 && return 1 ;;
   esac
+}
+
+# Verifies the unit file with the guide's own paths. systemd only warns about an unknown key or an
+# invalid value, so any output is a failure.
+verify_unit() {
+  local warnings
+  sed 's|\./etc/|/etc/|g; s|^ExecStart=/[^ ]*|ExecStart=/bin/true|' \
+    "etc/systemd/system/${1%@*}@.service" > "$1.service"
+  warnings=$(systemd-analyze verify --recursive-errors=no "./$1.service" 2>&1) &&
+    [[ -z $warnings ]] || { echo "$warnings" >&2 && return 1; }
 }
 
 # Runs the `ExecStart` of the installed unit file, with the binary under test.

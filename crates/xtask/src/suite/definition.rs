@@ -38,6 +38,8 @@ pub(super) enum Need {
     Jq,
     /// `openssl`, for creating test certificates.
     Openssl,
+    /// `systemctl` and `systemd-analyze`, for the guides' unit file.
+    Systemd,
     /// The pinned Helm version that the charts are tested with.
     Helm,
     /// Chromium and `chromedriver`.

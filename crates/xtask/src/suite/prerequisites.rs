@@ -169,6 +169,7 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
         Need::Curl => install(&[("curl", "curl")])?,
         Need::Jq => install(&[("jq", "jq")])?,
         Need::Openssl => install(&[("openssl", "openssl")])?,
+        Need::Systemd => install(&[("systemd-analyze", "systemd")])?,
         Need::Browser => install(&[
             ("chromium", "chromium"),
             ("chromedriver", "chromium-driver"),

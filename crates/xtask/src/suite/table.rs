@@ -93,8 +93,8 @@ pub(super) const SUITES: [Suite; 25] = [
     Suite {
         name: "lint",
         about: "formatting, Clippy, crate layering, repository conventions, generated files, \
-             workflows and dependencies",
-        long: Form::whole(300),
+             other platforms, workflows and dependencies",
+        long: Form::whole(480),
         ..PLAIN
     },
     Suite {
@@ -152,6 +152,7 @@ pub(super) const SUITES: [Suite; 25] = [
             Need::Jq,
             Need::Xtask,
             Need::Openssl,
+            Need::Systemd,
         ],
         quick: true,
         long: Form::whole(120),
