@@ -633,7 +633,7 @@ pub mod raft_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = super::codec::BoundedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/raft.v1.Raft/Hello");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("raft.v1.Raft", "Hello"));
@@ -653,7 +653,7 @@ pub mod raft_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = super::codec::BoundedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/raft.v1.Raft/Pin");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("raft.v1.Raft", "Pin"));
@@ -677,7 +677,7 @@ pub mod raft_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = super::codec::BoundedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/raft.v1.Raft/Control");
             let mut req = request.into_streaming_request();
             req.extensions_mut().insert(GrpcMethod::new("raft.v1.Raft", "Control"));
@@ -699,7 +699,7 @@ pub mod raft_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = super::codec::BoundedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/raft.v1.Raft/Append");
             let mut req = request.into_streaming_request();
             req.extensions_mut().insert(GrpcMethod::new("raft.v1.Raft", "Append"));
@@ -722,7 +722,7 @@ pub mod raft_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = super::codec::BoundedCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/raft.v1.Raft/InstallSnapshot",
             );
@@ -905,7 +905,7 @@ pub mod raft_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = HelloSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = super::codec::BoundedCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -948,7 +948,7 @@ pub mod raft_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PinSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = super::codec::BoundedCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -992,7 +992,7 @@ pub mod raft_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ControlSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = super::codec::BoundedCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1036,7 +1036,7 @@ pub mod raft_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AppendSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = super::codec::BoundedCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1082,7 +1082,7 @@ pub mod raft_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = InstallSnapshotSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = super::codec::BoundedCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1243,7 +1243,7 @@ pub mod membership_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = super::codec::BoundedCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/raft.v1.Membership/ExchangeAddresses",
             );
@@ -1265,7 +1265,7 @@ pub mod membership_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = super::codec::BoundedCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/raft.v1.Membership/Describe",
             );
@@ -1288,7 +1288,7 @@ pub mod membership_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = tonic_prost::ProstCodec::default();
+            let codec = super::codec::BoundedCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/raft.v1.Membership/Health",
             );
@@ -1436,7 +1436,7 @@ pub mod membership_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ExchangeAddressesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = super::codec::BoundedCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1481,7 +1481,7 @@ pub mod membership_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DescribeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = super::codec::BoundedCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -1524,7 +1524,7 @@ pub mod membership_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = HealthSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
+                        let codec = super::codec::BoundedCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,

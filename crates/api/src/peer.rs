@@ -10,4 +10,6 @@
     reason = "generated code; its documentation is in the .proto file"
 )]
 
+mod codec;
+
 include!("../proto/peer.rs");

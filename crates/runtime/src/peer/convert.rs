@@ -8,6 +8,9 @@ use dmq_raft::{
 };
 use proto::message::Body;
 
+/// Fits 10,000 members. Decoding a configuration can take 16 times its size.
+const CONFIGURATION_BYTES_MAX: usize = 256 << 10;
+
 /// A malformed peer message. The stream that carried it is closed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConvertError {
@@ -273,7 +276,10 @@ fn entry_from_proto(entry: proto::Entry) -> Result<Entry, ConvertError> {
     let kind = match entry.kind() {
         proto::EntryKind::Noop => EntryKind::Noop,
         proto::EntryKind::Command => EntryKind::Command,
-        proto::EntryKind::Configuration => EntryKind::Configuration,
+        proto::EntryKind::Configuration => {
+            check_configuration_size(&entry.payload)?;
+            EntryKind::Configuration
+        }
         proto::EntryKind::Unspecified => {
             return Err(ConvertError::Invalid {
                 field: "kind",
@@ -303,7 +309,19 @@ fn result_from_proto(
     }
 }
 
+/// A configuration's lists are opaque bytes to the codec, which bounds all others.
+fn check_configuration_size(encoded: &[u8]) -> Result<(), ConvertError> {
+    if encoded.len() > CONFIGURATION_BYTES_MAX {
+        return Err(ConvertError::Invalid {
+            field: "configuration",
+            rule: "must be at most 256 KiB",
+        });
+    }
+    Ok(())
+}
+
 fn install_from_proto(install: &proto::InstallSnapshot) -> Result<MessageBody, ConvertError> {
+    check_configuration_size(&install.configuration)?;
     let configuration =
         Configuration::decode(&install.configuration).map_err(|_| ConvertError::Invalid {
             field: "configuration",

@@ -12,7 +12,7 @@ use crate::identity::NodeIdentity;
 /// Why a peer call was rejected. The message is returned to the caller, which logs it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeError {
-    #[error("cluster ID mismatch: expected `{ours}`, got `{theirs}`")]
+    #[error("cluster ID mismatch: expected `{ours}`, got `{theirs:.100}`")]
     Cluster { ours: String, theirs: String },
     /// The peer has a different log history.
     #[error("incarnation mismatch: expected {ours}, got {theirs}")]

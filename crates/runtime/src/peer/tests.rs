@@ -28,15 +28,16 @@ use super::connect::{Target, dial, within};
 use super::connection_log::LinkError;
 use super::inbound::tests::{local_peer, member, service};
 use super::outbound::connect;
-use super::server::{PENDING_MAX, identify};
-use super::{
-    AddressBook, LinkContext, MESSAGE_BYTES_MAX, PeerLink, PeerTls, message_to_proto, serve,
-};
+use super::server::{ConnectionLimits, identify, serve_within};
+use super::{AddressBook, LinkContext, MESSAGE_BYTES_MAX, PeerLink, PeerTls, message_to_proto};
 use crate::config::NodeAddress;
 use crate::queue::{Receiver, bounded};
 
 /// Generous upper bound; the awaited events normally take milliseconds.
 const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Each connection limit of [`Callee::small`].
+pub(super) const LIMIT: usize = 4;
 
 /// Polls until the closure returns a value, and panics on timeout.
 async fn wait_for<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
@@ -61,6 +62,19 @@ pub(super) struct Callee {
 
 impl Callee {
     pub(super) fn start(tls: PeerTls) -> Self {
+        Self::within(ConnectionLimits::DEFAULT, tls)
+    }
+
+    pub(super) fn small(tls: PeerTls) -> Self {
+        let limits = ConnectionLimits {
+            pending: LIMIT,
+            denied: LIMIT,
+            grpc: LIMIT,
+        };
+        Self::within(limits, tls)
+    }
+
+    fn within(limits: ConnectionLimits, tls: PeerTls) -> Self {
         let root = tempfile::tempdir().unwrap();
         let (service, _, inbox) = service(&root.path().join("node-1"));
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -70,7 +84,8 @@ impl Callee {
         let runtime = builder.worker_threads(1).enable_all().build().unwrap();
         runtime.spawn(async move {
             let listener = TcpListener::from_std(listener).unwrap().into();
-            let serving = serve(listener, service, tls, Handle::current(), pending());
+            let serving =
+                serve_within(limits, listener, service, tls, Handle::current(), pending());
             serving.await.unwrap();
         });
         Self {
@@ -378,10 +393,14 @@ fn encode(batches: &[proto::PeerFrame]) -> Vec<u8> {
 
 /// Sends the chunks as the entire body of a control stream and returns its final status.
 async fn send_body(callee: &Callee, chunks: Vec<Vec<u8>>) -> Status {
+    send_to(callee, "Control", chunks).await
+}
+
+async fn send_to(callee: &Callee, method: &str, chunks: Vec<Vec<u8>>) -> Status {
     let endpoint = Endpoint::from_shared(format!("http://{}", callee.address)).unwrap();
     let data = |chunk| Ok::<_, Infallible>(hyper::body::Frame::data(Bytes::from(chunk)));
     let body = StreamBody::new(stream::iter(chunks).map(data));
-    let request = http::Request::post("/raft.v1.Raft/Control")
+    let request = http::Request::post(format!("/raft.v1.Raft/{method}"))
         .header("content-type", "application/grpc")
         .body(tonic::body::Body::new(body))
         .unwrap();
@@ -409,6 +428,68 @@ async fn bad_batch_ends_the_stream_with_the_reason() {
         assert!(status.message().contains(reason), "{status}");
         assert_eq!(callee.received(1).await, [heartbeat(1)], "{reason}");
     }
+}
+
+/// Encodes `content` as a field of nested messages. The outermost tag comes first.
+fn nested(tags: &[u32], content: Vec<u8>) -> Vec<u8> {
+    tags.iter().rfold(content, |inner, tag| {
+        let mut outer = Vec::new();
+        prost::encoding::bytes::encode(*tag, &inner, &mut outer);
+        outer
+    })
+}
+
+#[tokio::test]
+async fn flood_of_empty_items_is_rejected_with_or_without_a_valid_address() {
+    let callee = Callee::plain();
+    let flood = |tag| nested(&[tag], Vec::new()).repeat(MESSAGE_BYTES_MAX / 2 - 100);
+    let address = first().encode_to_vec();
+    let configuration_entry = [vec![3 << 3, 3], nested(&[4], flood(2))].concat();
+    let append = [nested(&[2], Vec::new()), nested(&[3], configuration_entry)].concat();
+    let header = [address.clone(), nested(&[4, 10, 4], flood(2))].concat();
+    let items = "65536 list items";
+    for (method, bytes, reason) in [
+        ("Control", flood(3), items),
+        ("Control", [address.clone(), flood(3)].concat(), items),
+        ("Append", [address.clone(), flood(2)].concat(), items),
+        (
+            "Append",
+            [address, nested(&[2, 6], append)].concat(),
+            "256 KiB",
+        ),
+        ("InstallSnapshot", nested(&[1, 4, 6], flood(3)), items),
+        ("InstallSnapshot", nested(&[1], header), "256 KiB"),
+        ("Hello", nested(&[1], flood(3)), "cluster ID mismatch"),
+    ] {
+        let status = send_to(&callee, method, vec![prefix(bytes.len()), bytes]).await;
+        assert!(status.message().contains(reason), "{method}: {status}");
+    }
+    callee.received(0).await;
+}
+
+#[tokio::test]
+async fn backlog_of_the_smallest_entries_fits_the_limit_on_list_items() {
+    let callee = Callee::plain();
+    let (link, _inbox) = link(callee.address);
+    connected(&link).await;
+    let noop = |index| Entry {
+        index: LogIndex(index),
+        term: Term(1),
+        kind: EntryKind::Noop,
+        payload: Bytes::new(),
+    };
+    let body = MessageBody::Append {
+        seq: 1,
+        prev: noop(1).id(),
+        last: noop(1025).id(),
+        entries: (2..=1025).map(noop).collect(),
+        commit: LogIndex(0),
+    };
+    // The link runs on this thread, so it finds all of them queued.
+    for _ in 0..70 {
+        link.outbox.push(PeerMessage::Raft(message(body.clone())));
+    }
+    assert!(callee.received(70).await.iter().all(|it| *it == body));
 }
 
 #[tokio::test]
@@ -466,9 +547,9 @@ async fn connection_using_the_legacy_tcp_protocol_is_closed() {
 
 #[tokio::test]
 async fn idle_connections_do_not_block_peers_and_are_closed() {
-    let callee = Callee::plain();
+    let callee = Callee::small(PeerTls::default());
     let mut idle = Vec::new();
-    for _ in 1..PENDING_MAX {
+    for _ in 1..LIMIT {
         idle.push(TcpStream::connect(callee.address).await.unwrap());
     }
     let mut client = dial(&callee.target()).await.unwrap();

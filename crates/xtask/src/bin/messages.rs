@@ -18,6 +18,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let descriptors = protox::compile([name], [directory])?;
     let target = tempfile::tempdir()?;
     let settings = tonic_prost_build::configure().out_dir(&target);
+    let settings = settings.codec_path("super::codec::BoundedCodec");
     let settings = arguments.fold(settings, tonic_prost_build::Builder::bytes);
     settings.compile_fds(descriptors)?;
     for generated in std::fs::read_dir(&target)? {
