@@ -261,19 +261,21 @@ fn node(id: u32) -> axum::Router {
         .route(&format!("{prefix}/controller"), json(controller))
 }
 
-/// Starts fakes for `meta-1` and `meta-2` on two loopback addresses. Returns their shared port.
+/// The pods share a port, and macOS has only one IPv4 loopback address. So `meta-1` and `meta-2`
+/// have two spellings of that address, and nothing listens on that of `meta-0`.
+const POD_IPS: [&str; 3] = ["::1", "127.0.0.1", "::ffff:127.0.0.1"];
+
+/// Starts fakes for `meta-1` and `meta-2`, selected by the `Host` header. Returns their port.
 async fn two_of_three_nodes() -> u16 {
-    use tokio::net::TcpListener;
-    loop {
-        let second = TcpListener::bind("127.0.0.2:0").await.unwrap();
-        let port = second.local_addr().unwrap().port();
-        let Ok(third) = TcpListener::bind(("127.0.0.3", port)).await else {
-            continue;
-        };
-        tokio::spawn(async move { axum::serve(second, node(2)).await });
-        tokio::spawn(async move { axum::serve(third, node(3)).await });
-        return port;
-    }
+    use tower::ServiceExt as _;
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let both = axum::Router::new().fallback(move |request: axum::extract::Request| {
+        let is_second = request.headers()["host"] == address.to_string().as_str();
+        node(if is_second { 2 } else { 3 }).oneshot(request)
+    });
+    tokio::spawn(async move { axum::serve(listener, both).await });
+    address.port()
 }
 
 /// The Kubernetes node that hosted both the operator leader and the controller has just failed. All
@@ -290,7 +292,7 @@ async fn first_reconcile_after_failover_reports_the_live_state() {
     let pods: Vec<Value> = (0..3)
         .map(|ordinal| {
             let mut pod = crate::fixture::pod(ordinal, true);
-            pod["status"]["podIP"] = json!(["127.0.0.4", "127.0.0.2", "127.0.0.3"][ordinal]);
+            pod["status"]["podIP"] = json!(POD_IPS[ordinal]);
             pod
         })
         .collect();

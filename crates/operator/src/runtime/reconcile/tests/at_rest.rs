@@ -9,7 +9,7 @@ use kube::runtime::watcher::Event;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::Receiver;
 
-use super::{guarded, object, two_of_three_nodes};
+use super::{POD_IPS, guarded, object, two_of_three_nodes};
 use crate::context::Context;
 use crate::context::quiescent::{LastObservation, check_all};
 use crate::fixture::{Api, failure, observation};
@@ -151,8 +151,8 @@ async fn members_of_a_quorum_at_rest_are_queried_without_api_requests() {
     assert!(!triggers_reconcile(&api, &observation).await);
     // The members did not respond in the last reconcile, and now they do.
     let port = two_of_three_nodes().await;
-    let url = |ordinal: i32| (ordinal, format!("http://127.0.0.{}:{port}", ordinal + 1));
-    observation.urls = [url(1), url(2)].into();
+    let url = |ip| crate::member_client::url(ip, port, false).unwrap();
+    observation.urls = [(1, url(POD_IPS[1])), (2, url(POD_IPS[2]))].into();
     assert!(triggers_reconcile(&api, &observation).await);
     assert!(api.sent().is_empty());
 }
