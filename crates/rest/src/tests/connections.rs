@@ -21,9 +21,11 @@ use crate::error::ApiError;
 async fn raw(url: &str, bytes: &[u8]) -> (u16, Problem) {
     let address = url.trim_start_matches("http://");
     let mut stream = TcpStream::connect(address).await.unwrap();
-    stream.write_all(bytes).await.unwrap();
+    // A server that has not read the whole request resets the connection after its response, which
+    // macOS reports as an error.
+    drop(stream.write_all(bytes).await);
     let mut text = Vec::new();
-    stream.read_to_end(&mut text).await.unwrap();
+    drop(stream.read_to_end(&mut text).await);
     let text = String::from_utf8(text).unwrap();
     let (head, body) = text
         .split_once("\r\n\r\n")

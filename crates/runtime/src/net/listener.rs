@@ -13,7 +13,7 @@ use crate::config::Bind;
 const BACKLOG: u32 = 1_024;
 
 /// A port that is bound but not yet listening, so connections are refused immediately instead of
-/// hanging.
+/// hanging. macOS ignores them instead, and the client's kernel retries.
 #[derive(Debug)]
 pub struct Bound(Vec<TcpSocket>);
 
@@ -156,17 +156,20 @@ mod tests {
 
     #[tokio::test]
     async fn binding_a_port_in_use_fails_for_every_kind_of_address() {
-        let (_held, port) = bound(Bind::Loopback);
         for bind in [
             Bind::Loopback,
             Bind::All,
             Bind::One(Ipv4Addr::LOCALHOST.into()),
         ] {
+            // On macOS, a wildcard address may share its port with a specific one.
+            let is_linux = cfg!(target_os = "linux");
+            let (_held, port) = bound(if is_linux { Bind::Loopback } else { bind });
             let error = Bound::bind(bind, port).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::AddrInUse, "{bind}");
         }
     }
 
+    #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn connections_are_refused_until_listen_is_called() {
         let bound = Bound::bind(Bind::One(Ipv4Addr::LOCALHOST.into()), 0).unwrap();
