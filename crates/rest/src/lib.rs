@@ -85,14 +85,14 @@ pub struct Settings {
     pub directory: PathBuf,
     /// Whether the web UI is served at `/`.
     pub has_page: bool,
+    /// The process's open file limit, less the share of the Kafka listener.
+    pub open_files: u64,
 }
 
 /// What REST needs to know about the node's Kafka listener.
 #[derive(Clone)]
 pub struct KafkaListener {
     pub policy: Policy,
-    /// The listener's share of the open file limit.
-    pub open_files: u64,
     /// Returns the progress of each registered Kafka broker.
     pub broker_progress: Arc<dyn Fn() -> Vec<BrokerProgress> + Send + Sync>,
 }
@@ -102,6 +102,7 @@ pub struct KafkaListener {
 pub struct Rest {
     app: App,
     idle_timeout: Duration,
+    open_files: u64,
     connections: Arc<AtomicUsize>,
 }
 
@@ -120,11 +121,8 @@ impl Rest {
         tokio::spawn(Arc::clone(&events).follow(handle.watch_status()));
         tokio::spawn(settings.accounts.clone().follow(settings.reloads.clone()));
         let has_controller_port = settings.forwarding.controller_port.is_some();
-        let connections = http::server::connections_max(
-            Surface::Full,
-            open_files(settings.kafka.as_ref()),
-            has_controller_port,
-        );
+        let connections =
+            http::server::connections_max(Surface::Full, settings.open_files, has_controller_port);
         let streams = Arc::new(routes::changes::streams::Streams::new(connections));
         tokio::spawn(Arc::clone(&streams).follow(handle.watch_status()));
         let java = settings.java.map(Arc::new);
@@ -158,6 +156,7 @@ impl Rest {
                 has_page: settings.has_page,
             })),
             idle_timeout: settings.idle_timeout,
+            open_files: settings.open_files,
             connections: Arc::default(),
         }
     }
@@ -208,8 +207,7 @@ impl Rest {
             open: Arc::clone(&self.connections),
         };
         let shared = self.app.forwarder.controller_port().is_some();
-        let max_connections =
-            http::server::connections_max(surface, open_files(self.app.kafka.as_ref()), shared);
+        let max_connections = http::server::connections_max(surface, self.open_files, shared);
         let serving = http::server::serve(listener.into(), server, max_connections, stop);
         tokio::select! {
             () = serving => Ok(()),
@@ -224,10 +222,4 @@ pub fn openapi_json() -> String {
     let mut text = router::document().to_pretty_json().unwrap_or_default();
     text.push('\n');
     text
-}
-
-/// Returns the open file limit, less the share of the Kafka listener.
-fn open_files(kafka: Option<&KafkaListener>) -> u64 {
-    let taken = kafka.map_or(0, |kafka| kafka.open_files);
-    dmq_runtime::net::limits::open_files().saturating_sub(taken)
 }

@@ -58,6 +58,7 @@ impl Servers {
             forwarding: components.forwarding(config),
             directory: config.node_dir(),
             has_page: config.server.has_page,
+            open_files: open_files_for_rest(components),
             sizes: sizes.clone(),
         };
         let rest = {
@@ -138,11 +139,16 @@ fn authentication(
     }
 }
 
+fn open_files_for_rest(components: &Components) -> u64 {
+    let kafka = components.kafka.as_ref();
+    let taken = kafka.map_or(0, |_| crate::kafka::connections_max());
+    dmq_runtime::net::limits::open_files().saturating_sub(taken as u64)
+}
+
 fn describe_listener(kafka: &Arc<Kafka>) -> dmq_rest::KafkaListener {
     let kafka = Arc::clone(kafka);
     dmq_rest::KafkaListener {
         policy: kafka.policy().clone(),
-        open_files: crate::kafka::connections_max() as u64,
         broker_progress: Arc::new(move || kafka.broker_progress()),
     }
 }

@@ -8,7 +8,7 @@ use dmq_runtime::net::rejection_log::RejectionLog;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 use tokio::time::timeout;
 
 use super::controller::{ok, orders};
@@ -23,6 +23,9 @@ const LIMIT: usize = 16;
 /// Shorter than the server's own timeouts, so that they cannot free a slot and mask a failure.
 const DEADLINE: Duration = Duration::from_secs(30);
 const LIVEZ: &str = "GET /livez HTTP/1.1\r\nhost: a\r\n\r\n";
+
+/// Held by each test that fills a port. Together, they would exceed a limit of 256 open files.
+pub(super) static MANY_SOCKETS: Mutex<()> = Mutex::const_new(());
 
 /// Serves all routes with a limit of [`LIMIT`] connections.
 async fn small_port(server: &TestServer) -> (String, watch::Sender<bool>) {
@@ -65,6 +68,7 @@ async fn probe(stream: &mut TcpStream) {
 
 #[tokio::test]
 async fn management_port_serves_probes_despite_idle_and_slow_clients() {
+    let _sockets = MANY_SOCKETS.lock().await;
     let limit = connections_max(Surface::Management, u64::MAX, false);
     for text in ["", "GET /livez HT", LIVEZ] {
         let server = TestServer::new();
@@ -78,6 +82,7 @@ async fn management_port_serves_probes_despite_idle_and_slow_clients() {
 
 #[tokio::test]
 async fn rest_port_serves_probes_despite_idle_slow_and_stalled_clients() {
+    let _sockets = MANY_SOCKETS.lock().await;
     let server = orders().await;
     let topic = json!({ "topicName": "large", "numPartitions": 900, "replicationFactor": 1 });
     ok(&server, "POST", "/topics", topic).await;
@@ -97,6 +102,7 @@ async fn rest_port_serves_probes_despite_idle_slow_and_stalled_clients() {
 
 #[tokio::test]
 async fn active_connection_outlives_newer_idle_ones() {
+    let _sockets = MANY_SOCKETS.lock().await;
     let server = TestServer::new();
     let (address, _stop) = small_port(&server).await;
     let mut busy = TcpStream::connect(&address).await.unwrap();
@@ -113,6 +119,7 @@ async fn active_connection_outlives_newer_idle_ones() {
 
 #[tokio::test]
 async fn idle_change_stream_outlives_newer_unauthenticated_connections() {
+    let _sockets = MANY_SOCKETS.lock().await;
     let server = orders().await;
     let (address, _stop) = small_port(&server).await;
     let follow = format!("GET {PREFIX}/changes?follow=true HTTP/1.1\r\nhost: a\r\n\r\n");

@@ -479,6 +479,7 @@ impl TestServer {
             idle_timeout: Duration::from_mins(1),
             directory: "no such folder".into(),
             has_page: true,
+            open_files: u64::MAX,
             sizes: dmq_runtime::sizes::Sizes::default(),
             forwarding,
         };

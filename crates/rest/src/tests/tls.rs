@@ -24,6 +24,7 @@ use tokio::sync::watch;
 use self::fixture::{Authority, Files, authority, certificate};
 use super::controller_port::follows;
 use super::events::served_as;
+use super::eviction::MANY_SOCKETS;
 use super::fake::{TestServer, http, member, request_with};
 use crate::Surface;
 
@@ -473,6 +474,7 @@ async fn stalled_handshakes_and_partial_requests_time_out() {
 
 #[tokio::test]
 async fn connection_over_the_limit_waits_for_a_free_slot() {
+    let _sockets = MANY_SOCKETS.lock().await;
     let port = serve(TestServer::new(), Surface::Management).await;
     let ask = async || {
         let mut caller = TcpStream::connect(port.plain.trim_start_matches("http://"))
