@@ -2,6 +2,7 @@
 
 use std::io::Write as _;
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, ensure};
@@ -34,6 +35,14 @@ fn run(line: &str) -> anyhow::Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
+/// Has Java load the main class of every script in `dir`, without running it.
+fn load_every_tool(dir: &Path) -> anyhow::Result<()> {
+    let each = r#"for script in kafka-*.sh; do
+        line=$(sed 's/ -cp / --dry-run -cp /' "$script") && sh -c "$line" || exit
+    done"#;
+    run(&format!("cd '{}' && {each}", dir.display())).map(drop)
+}
+
 #[tokio::test]
 #[ignore = "needs a server and Kafka: cargo xtask test kafka"]
 async fn dev_keeps_messages_flowing_when_the_controller_is_killed() -> anyhow::Result<()> {
@@ -52,6 +61,7 @@ async fn dev_keeps_messages_flowing_when_the_controller_is_killed() -> anyhow::R
     let mut dev = Process::start(&mut command, dir.path().join("log"))?;
     let create = printed(&mut dev, "kafka-topics.sh").await?;
     run(&create)?;
+    load_every_tool(&dir.path().join("a b"))?;
     let acls = create.replace("kafka-topics.sh", "kafka-acls.sh");
     let add = "--add --allow-principal User:alice --operation Read";
     run(&acls.replace("--create --partitions 3", add))?;
