@@ -23,17 +23,7 @@ const STABLE_LEADER: &str = "  raft: {electionTimeoutMs: 5000}";
 fn quorum_survives_full_lifecycle() -> anyhow::Result<()> {
     let operator = Operator::install()?;
     let namespace = Namespace::new("e2e-story")?;
-    let quorum = create_quorum(&namespace)?;
-    let load = Load::start(
-        namespace.name(),
-        "load",
-        &format!("{}-controller", quorum.name()),
-    )?;
-    topic_is_readable_through_services(&quorum)?;
-    columns_show_controller(&quorum)?;
-    unresponsive_member_is_reported(&quorum, &load)?;
-    kubelet_returns_a_marked_pod_to_the_services(&quorum)?;
-    controller_pod_is_deleted(&quorum, &load)?;
+    let (quorum, load) = start_and_fail_over(&namespace)?;
     quorum.reapply(&format!("{SPEC}\n{STABLE_LEADER}"))?;
     new_image_is_rolled_out(&quorum, &load)?;
     config_rollout_survives_operator_crash(&operator, &quorum, &load)?;
@@ -45,6 +35,21 @@ fn quorum_survives_full_lifecycle() -> anyhow::Result<()> {
     cluster_is_deleted_and_recreated(&operator, &quorum)?;
     namespace.passed();
     Ok(())
+}
+
+pub(crate) fn start_and_fail_over(namespace: &Namespace) -> anyhow::Result<(Quorum, Load)> {
+    let quorum = create_quorum(namespace)?;
+    let load = Load::start(
+        namespace.name(),
+        "load",
+        &format!("{}-controller", quorum.name()),
+    )?;
+    topic_is_readable_through_services(&quorum)?;
+    columns_show_controller(&quorum)?;
+    unresponsive_member_is_reported(&quorum, &load)?;
+    kubelet_returns_a_marked_pod_to_the_services(&quorum)?;
+    controller_pod_is_deleted(&quorum, &load)?;
+    Ok((quorum, load))
 }
 
 fn create_quorum(namespace: &Namespace) -> anyhow::Result<Quorum> {
@@ -65,6 +70,10 @@ fn create_quorum(namespace: &Namespace) -> anyhow::Result<Quorum> {
         nodes.min(3),
         "each pod must run on its own node"
     );
+    for pod in quorum.pods()?.values() {
+        let requests = &pod["spec"]["containers"][0]["resources"]["requests"];
+        assert_eq!(requests["cpu"], "100m", "{pod:#}");
+    }
     let latch = get(&["configmap", "meta-voters-1", "-n", namespace.name()])?;
     assert_eq!(latch["immutable"], true, "{latch:#}");
     Ok(quorum)

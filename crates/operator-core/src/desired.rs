@@ -5,7 +5,8 @@
 //! Start with [`Desired`], then read:
 //!
 //! - `effective` (the spec with defaults applied) and `config` (the node config file)
-//! - `stateful_set`, which uses `pod`, `node`, `sidecar` and `security_context`, and `digest`
+//! - `stateful_set`, which uses `pod`, `node`, `sidecar`, `requests` and `security_context`, and
+//!   `digest`
 //! - `services`, `policy`, `security`, `monitoring`, `java` and `kafka`
 //! - `create_once` (immutable resources) and `retention` (resources that may outlive the custom
 //!   resource)
@@ -26,6 +27,7 @@ mod monitoring;
 mod node;
 mod pod;
 mod policy;
+mod requests;
 mod restore;
 mod retention;
 mod security;
@@ -61,6 +63,7 @@ pub use self::meta::{Desired, FIRST_INCARNATION, Size};
 pub use self::monitoring::monitoring_kinds;
 pub use self::node::{FORMAT, NODE};
 pub use self::pod::KUBECTL_RESTARTED_AT;
+pub use self::requests::has_default_requests;
 pub use self::retention::first_uid;
 pub use self::security::service_host;
 pub use self::task::{TASK_CONTAINERS, Task};

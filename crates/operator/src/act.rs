@@ -59,6 +59,7 @@ impl<'a> Actor<'a> {
             .with_incarnation(observation.incarnation())
             .with_size(observation.size)
             .with_forwarding(observation.all_forward)
+            .with_default_requests(observation.default_requests)
             .with_protection(crate::plan::protection(observed));
         Self {
             context,

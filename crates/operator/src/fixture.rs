@@ -199,6 +199,7 @@ pub(crate) fn observation(ready: [bool; 3]) -> Observation {
         claims: Vec::new(),
         mounted: std::collections::BTreeSet::new(),
         lost_restart_annotation: None,
+        default_requests: false,
         all_forward: false,
         token: None,
         secrets: crate::observe::Secrets::default(),

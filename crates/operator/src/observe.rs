@@ -63,6 +63,8 @@ pub struct Observation {
     pub lost_restart_annotation: Option<String>,
     /// Whether every node forwards requests to the controller.
     pub all_forward: bool,
+    /// Whether the containers get default resource requests.
+    pub default_requests: bool,
     /// The operator's admin token, if it exists.
     pub token: Option<Token>,
     /// TLS and account Secrets.
@@ -174,6 +176,7 @@ pub async fn observe(
     let desired = desired
         .with_size(observation.size)
         .with_forwarding(observation.all_forward)
+        .with_default_requests(observation.default_requests)
         .with_protection(plan::protection(&observation.state));
     record_applied(&mut observation, &desired);
     observation.state.needs_retention = observation.needs_retention(&desired);
@@ -245,6 +248,7 @@ fn partial_observation(
         lost_restart_annotation,
         claims: retained_claims(first.claims, &observed),
         all_forward: false,
+        default_requests: desired::has_default_requests(first.identity.as_ref(), set, &first.pods),
         state: observed,
         resources: first.resources,
         token: first.token,

@@ -12,7 +12,7 @@ use kube::Resource as _;
 use super::meta::Desired;
 use super::node::pull_policy;
 use super::volumes::{OPERATOR_TOKEN, TOKEN_DIR, mount, mount_read_only, pvc_volume, secret};
-use super::{pod, security_context, service_host};
+use super::{pod, requests, security_context, service_host};
 
 /// Kubernetes copies the contents of this file into the container's status.
 pub(super) const TERMINATION_LOG: &str = "/dev/termination-log";
@@ -122,7 +122,7 @@ impl Desired<'_> {
             image: Some(self.settings.operator_image.clone()),
             image_pull_policy: Some(pull_policy(self)),
             args: Some(std::iter::once(verb.to_owned()).chain(arguments).collect()),
-            resources: self.cluster.spec.pod.resources.clone(),
+            resources: requests::of_node(self),
             security_context: Some(security_context::of_container(self)),
             termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
             volume_mounts: Some(mounts),

@@ -20,6 +20,8 @@ const CLUSTER_UID: &str = "clusterUid";
 /// Key for the domain in the members' hostnames. The domain is pinned because running nodes reload
 /// the address book, so changing it would break all peer connections.
 const CLUSTER_DOMAIN: &str = "clusterDomain";
+/// Key that is present if the quorum's containers get default resource requests.
+pub(super) const DEFAULT_REQUESTS: &str = "defaultRequests";
 /// Key for the ordinal of the pod whose volume a forced recovery started from.
 const SURVIVOR: &str = "survivor";
 /// Key for the UIDs of the other members' log PVCs.
@@ -51,7 +53,10 @@ impl Desired<'_> {
         let data = data.map(|(key, value)| (key.to_owned(), value.to_owned()));
         let backup = self.cluster.restore_from();
         let backup = backup.map(|from| (RESTORED_FROM.to_owned(), json!(from).to_string()));
-        let data = data.into_iter().chain(backup).collect();
+        let requests = self
+            .default_requests
+            .then(|| (DEFAULT_REQUESTS.to_owned(), "true".to_owned()));
+        let data = data.into_iter().chain(backup).chain(requests).collect();
         self.immutable(names::identity(self.name()), data)
     }
 

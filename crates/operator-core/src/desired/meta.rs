@@ -49,6 +49,7 @@ pub struct Desired<'a> {
     pub(super) size: Size,
     /// Whether every node can forward requests to the controller.
     pub(super) all_forward: bool,
+    pub(super) default_requests: bool,
     pub(super) protection: Protection,
 }
 
@@ -67,6 +68,7 @@ impl<'a> Desired<'a> {
             incarnation: FIRST_INCARNATION,
             size: Size::of_voters(cluster.spec.replicas),
             all_forward: false,
+            default_requests: false,
             protection: Protection::default(),
         }
     }
@@ -92,6 +94,15 @@ impl<'a> Desired<'a> {
     pub fn with_forwarding(self, all_forward: bool) -> Self {
         Self {
             all_forward,
+            ..self
+        }
+    }
+
+    /// Sets whether containers get default requests; see [`super::has_default_requests`].
+    #[must_use]
+    pub fn with_default_requests(self, default_requests: bool) -> Self {
+        Self {
+            default_requests,
             ..self
         }
     }

@@ -16,7 +16,7 @@ use super::volumes::{
     POSTGRES_SOCKET, SOCKET_DIR, STORE_CA, STORE_CREDENTIALS, TMP, TOKEN_DIR, mount,
     mount_read_only,
 };
-use super::{effective, security_context};
+use super::{effective, requests, security_context};
 
 /// Name of the main container.
 pub const NODE: &str = "dmq-metadata";
@@ -109,14 +109,13 @@ pub(super) fn pull_policy(desired: &Desired<'_>) -> String {
 }
 
 fn container(desired: &Desired<'_>, name: &str) -> Container {
-    let spec = &desired.cluster.spec;
     Container {
         name: name.to_owned(),
         image: Some(effective::image(desired.cluster, desired.settings)),
         image_pull_policy: Some(pull_policy(desired)),
         // A ResourceQuota may require these on every container. Setting them on the init container
         // does not raise the pod's total.
-        resources: spec.pod.resources.clone(),
+        resources: requests::of_node(desired),
         security_context: Some(security_context::of_container(desired)),
         termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
         ..Container::default()

@@ -6,10 +6,11 @@ use k8s_openapi::api::core::v1::{Container, EnvVar};
 
 use super::meta::Desired;
 use super::node::pull_policy;
+use super::requests;
 use super::security_context::{self, POSTGRES_USER};
 use super::volumes::{DATA, DATA_DIR, POSTGRES_SOCKET, POSTGRES_TMP, SIDECAR_SOCKET_DIR, mount};
 
-const POSTGRES: &str = "postgres";
+pub(super) const POSTGRES: &str = "postgres";
 /// The container's entrypoint script. It is part of the pod template, so any edit restarts users'
 /// pods.
 pub(super) const SCRIPT: &str = include_str!("sidecar.sh");
@@ -30,7 +31,7 @@ pub(super) fn postgres(desired: &Desired<'_>, sidecar: &Sidecar) -> Container {
         image_pull_policy: Some(pull_policy(desired)),
         command: Some(command.map(str::to_owned).to_vec()),
         env: Some(environment()),
-        resources: sidecar.resources.clone(),
+        resources: requests::of_postgres(desired, sidecar.resources.as_ref()),
         // This restart policy turns an init container into a native sidecar.
         restart_policy: Some("Always".to_owned()),
         security_context: Some(context),

@@ -93,11 +93,25 @@ fn refused_pods(inputs: &Inputs<'_>, refused: &[i32]) -> Option<String> {
     Some(sentences([what.as_str(), &advice].into_iter()))
 }
 
+/// How Kubernetes words the violation of a `LimitRange`: of its bounds, its ratio or its default
+/// limit. It never names the `LimitRange` itself.
+const LIMIT_RANGE_ERRORS: [&str; 3] = [
+    " usage per ",
+    "limit to request ratio",
+    "resources.requests: Invalid value",
+];
+
 fn creation_hint(why: &str, namespace: &str) -> String {
     if why.contains("quota") {
         format!(
             "Raise the quota (kubectl -n {namespace} describe resourcequota), or lower \
              spec.pod.resources."
+        )
+    } else if LIMIT_RANGE_ERRORS.iter().any(|part| why.contains(part)) {
+        format!(
+            "Set requests and limits that the namespace allows (kubectl -n {namespace} describe \
+             limitrange) in spec.pod.resources and, for a PostgreSQL sidecar, in \
+             spec.store.postgres.sidecar.resources."
         )
     } else if why.contains("PriorityClass") {
         "Create the PriorityClass, or change spec.pod.priorityClassName.".to_owned()

@@ -10,7 +10,7 @@ use super::{cluster, settings};
 use crate::observed::{CreateOnce, Identity, Voter};
 use crate::settings::Settings;
 
-fn identity() -> Identity {
+pub(super) fn identity() -> Identity {
     Identity {
         cluster_id: "bxwrNJ8OSleNIQxL5af5EA".to_owned(),
         incarnation: "1".to_owned(),

@@ -263,6 +263,24 @@ fn rolling_update_and_rejection_are_both_reported() {
 }
 
 #[test]
+fn limit_range_violation_names_the_fields_to_set() {
+    for why in [
+        "minimum cpu usage per Container is 200m, but request is 25m",
+        "cpu max limit to request ratio per Container is 2, but provided ratio is 10.000000",
+        "spec.containers[0].resources.requests: Invalid value: \"256Mi\": must be less than or \
+         equal to memory limit of 128Mi",
+    ] {
+        let reconcile = formatted().refused(0, why);
+        let status = reconcile.progress("WaitingForPods", "waiting").status(None);
+        let message = &condition(&status, READY).message;
+        assert!(
+            message.contains("describe limitrange) in spec.pod.resources"),
+            "{message}"
+        );
+    }
+}
+
+#[test]
 fn pod_creation_failures_are_reported_once() {
     let why = "pods \"meta-0\" is forbidden: exceeded quota: small";
     let reconcile = (0..3).fold(formatted(), |reconcile, ordinal| {
