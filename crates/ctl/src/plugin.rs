@@ -6,6 +6,7 @@ mod kubectl;
 mod problems;
 mod rebuild;
 mod report;
+mod requests;
 mod status;
 
 use std::path::PathBuf;

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use super::forward::Forwarder;
 use super::kubectl::name_of;
 use super::problems::{is_hibernated, problems, unstated};
+use super::requests;
 use crate::commands::check::{cluster_health, describe, unconfirmed};
 use crate::commands::quorum::disk_cell;
 use crate::output::{key_values, line, or_dash, print_stderr};
@@ -29,7 +30,8 @@ type Views = BTreeMap<String, QuorumResponse>;
 pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
     let (cluster, format) = (forwarder.cluster, forwarder.options.output);
     let status = cluster.status.clone().unwrap_or_default();
-    let (views, events, of_pods, health) = tokio::join!(
+    let (pods, views, events, of_pods, health) = tokio::join!(
+        forwarder.kubectl.pods(cluster),
         views(forwarder),
         events(forwarder),
         pod_problems(forwarder, &status),
@@ -40,12 +42,14 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
         (verdict.problems.into_iter()).partition(|it| it.kind == FindingKind::Quorum);
     let [of_quorum, of_brokers, warnings] =
         [of_quorum, of_brokers, verdict.warnings].map(|it| describe(&it, "kubectl dmq"));
+    // `views` has already reported a failure to list the pods.
+    let pod_warnings = requests::warnings(&pods.unwrap_or_default());
     let now = Timestamp::now();
     format.one(
         &json!({
             "status": status, "nodes": views, "events": events,
             "brokerProblems": of_brokers, "brokerWarnings": warnings, "health": health,
-            "podProblems": of_pods,
+            "podProblems": of_pods, "podWarnings": pod_warnings,
         }),
         cluster.instance(),
         || {
@@ -62,6 +66,7 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             problems.extend_from_slice(&of_pods);
             problems.extend(of_quorum.iter().chain(&of_brokers).cloned());
             problems.extend(outdated(&status, cluster.metadata.generation, &views));
+            let warnings = [pod_warnings.as_slice(), &warnings].concat();
             findings(&problems, &warnings).try_for_each(|it| line(&it))?;
             line("")?;
             format.table(&event_table(&events, now))
