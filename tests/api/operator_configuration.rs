@@ -56,6 +56,9 @@ fn node_accepts_every_generated_config() -> anyhow::Result<()> {
         // The config is valid, so `serve` fails only because the data directory is not formatted.
         let (code, printed) = run(&["serve"], &file, root.path())?;
         assert_eq!(code, DATA_DIRECTORY, "{}: {printed}", file.display());
+        for step in ["is mounted", "serve --bootstrap", "format --join"] {
+            assert!(printed.contains(step), "{printed}");
+        }
         let (code, printed) = run(&["format", "--if-empty"], &file, root.path())?;
         assert_eq!(code, 0, "{}: {printed}", file.display());
         assert!(root.path().join("log/node-1").is_dir(), "{printed}");

@@ -68,6 +68,16 @@ fn open_blocking(config: &Config, bootstrap: bool) -> Result<RecoveredState, Fai
             format_new(config, &cluster)?;
             DataDir::open(&disk, &root).map_err(data_dir_error)?
         }
+        Err(DataDirError::NotFormatted { path }) => {
+            let message = format!(
+                "{} is not formatted. If this node has run before, check that its disk is mounted \
+                 and that dmq.kraft.raft.log-dir is correct. To create a new quorum, start every \
+                 node with `serve --bootstrap`. To join an existing one, first run `dmq-metadata \
+                 format --join`, with --replace if this member has lost its disk",
+                path.display()
+            );
+            return Err(Failure::new(Exit::DataDirectory, message));
+        }
         recovered => recovered.map_err(data_dir_error)?,
     };
     let identity = identity_of(config, &data_dir)?;
