@@ -5,7 +5,7 @@ use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
 
 use super::admin::{check, kafka_quorum, rows};
-use super::{has, sample_quorum, url};
+use super::{has, sample_quorum, start_until, url, wait_for_output};
 
 fn json_of(shell: &Shell, arguments: &str) -> anyhow::Result<Value> {
     let printed = shell.out(&format!("dmqctl {arguments} -o json"))?;
@@ -196,4 +196,48 @@ async fn cluster_defaults_are_suggested_and_used_on_request() -> anyhow::Result<
             "only a Kafka cluster",
         )],
     )
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn first_topic_is_created_by_following_the_errors_advice() -> anyhow::Result<()> {
+    let mut quorum = Quorum::start(&QuorumOptions::of(1)).await?;
+    let shell = Shell::new(&url(&mut quorum, 1)?)?;
+    let fake = "dmqctl brokers fake";
+    let topic = json!({ "topicName": "a", "numPartitions": 1, "replicationFactor": 1 });
+    for path in ["/topics", "/topics?validateOnly=true"] {
+        let problem = quorum.rest(1)?.post(path, &topic).await?.json;
+        has(&problem["detail"].to_string(), &["POST /brokers", fake]);
+    }
+    for flags in ["", "-r 1", "--replica-assignment 1"] {
+        let printed = shell.exits(1, &format!("dmqctl topics create a {flags}"))?;
+        has(&printed, &["INVALID_REPLICA", fake]);
+        assert!(!printed.contains("lower"), "{printed}");
+    }
+    // The second run takes over the registrations of the first.
+    for name in ["a", "b"] {
+        let mut brokers = start_until(&shell, name, fake, "Running fake brokers").await?;
+        shell.out("dmqctl brokers wait --caught-up 103 --max-wait 2m")?;
+        shell.out(&format!("dmqctl topics create {name}"))?;
+        brokers.check()?;
+        brokers.kill()?;
+    }
+    let printed = shell.exits(1, "dmqctl topics create c -r 4")?;
+    has(&printed, &["lower --replication-factor"]);
+    assert!(!printed.contains(fake), "{printed}");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn fake_brokers_stay_out_of_real_clusters() -> anyhow::Result<()> {
+    let (_quorum, shell) = sample_quorum(1).await?;
+    check(&shell, &[(1, "brokers fake", "broker 101 is registered")])?;
+    let (_quorum, shell) = kafka_quorum(None).await?;
+    check(
+        &shell,
+        &[(1, "brokers fake", "cannot join a Kafka cluster")],
+    )?;
+    let advice = "controller.quorum.bootstrap.servers";
+    wait_for_output(&shell, "dmqctl topics create a", &[advice]).await
 }

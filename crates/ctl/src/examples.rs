@@ -65,6 +65,8 @@ brokers quarantine 4 --reason hung-disk
 brokers release 4
 # Remove a broker that has been drained and stopped
 brokers unregister 4
+# Run fake brokers, so that a trial quorum accepts topics
+brokers fake
 # Preview a rebalance
 rebalance --dry-run
 # Rebalance with a throttle, and save a plan that undoes it

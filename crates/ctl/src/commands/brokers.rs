@@ -1,5 +1,6 @@
 //! The `brokers` subcommand.
 
+mod fake;
 mod quarantine;
 mod vacate;
 mod wait;
@@ -74,6 +75,8 @@ pub(crate) enum Command {
         #[arg(long)]
         force: bool,
     },
+    /// Run three fake brokers until interrupted, to try out a quorum that has no brokers.
+    Fake,
 }
 
 /// A broker in the JSON and YAML output.
@@ -122,6 +125,7 @@ impl Command {
             Self::Unregister { id, force } => {
                 Box::pin(unregister(connection, id, force, format)).await
             }
+            Self::Fake => Box::pin(fake::run(connection)).await,
         }
     }
 }

@@ -7,6 +7,7 @@ mod show;
 use anyhow::Context as _;
 use clap::Subcommand;
 use dmq_api::client::ClientError;
+use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::configs::ConfigsResponse;
 use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest};
 use http::HeaderValue;
@@ -164,6 +165,12 @@ async fn create(mut connection: Connection, args: Create, format: Format) -> any
         Err(error) if args.if_not_exists && is(&error, "TOPIC_ALREADY_EXISTS") => {
             (get(&connection, &name).await?, "exists already")
         }
+        // The node explains how to get a broker, and no lower replication factor would help.
+        Err(error)
+            if is(&error, "INVALID_REPLICATION_FACTOR") && has_no_brokers(&connection).await =>
+        {
+            anyhow::bail!("{error}");
+        }
         Err(error) if is_built_in && is(&error, "INVALID_REPLICATION_FACTOR") => {
             let fix = match cluster_defaults(&connection).await {
                 Ok((_, own)) if own < factor => {
@@ -177,6 +184,11 @@ async fn create(mut connection: Connection, args: Create, format: Format) -> any
         Err(error) => return Err(failed_write(error, &name)),
     };
     format.one(&topic, &name, || line(&format!("topic {name} {done}")))
+}
+
+async fn has_no_brokers(connection: &Connection) -> bool {
+    let read = connection.read_at::<Vec<BrokerResponse>>("/brokers", Freshness::Latest);
+    Box::pin(read).await.is_ok_and(|brokers| brokers.is_empty())
 }
 
 /// Returns the number of partitions and the replication factor that Kafka's clients get by default.

@@ -5,7 +5,9 @@ use std::time::Instant;
 use axum::response::Response;
 use dmq_api::rest::query::TryWriteQuery;
 use dmq_api::status::Code;
-use dmq_metadata::{Command, DedupKey, FeatureLevel, KeyedWrite, Rejection, RejectionCode, Reply};
+use dmq_metadata::{
+    Command, DedupKey, FeatureLevel, Image, KeyedWrite, Rejection, RejectionCode, Reply,
+};
 use dmq_replica::{CommittedWrite, ReadRequest};
 use dmq_runtime::controller::longest_log::choose_leaders;
 use dmq_runtime::controller::quota;
@@ -108,6 +110,7 @@ async fn propose(handle: &Handle, request: CommandRequest) -> Result<Submitted, 
             reply,
         }),
         Err(rejection) => {
+            let rejection = with_broker_advice(rejection, &handle.view().image);
             let error = match keyed {
                 Some(write) if rejection.code == RejectionCode::TooManyRequests => {
                     too_many_keys(handle, &write, rejection)
@@ -118,6 +121,26 @@ async fn propose(handle: &Handle, request: CommandRequest) -> Result<Submitted, 
             Err(error.at(index, term))
         }
     }
+}
+
+/// Explains how to get a broker if replicas cannot be placed because there is none. `apply` cannot
+/// add this, because its messages are stored and must be the same in every version.
+fn with_broker_advice(mut rejection: Rejection, image: &Image) -> Rejection {
+    let is_about_placement = matches!(
+        rejection.code,
+        RejectionCode::InvalidReplicationFactor | RejectionCode::InvalidReplicaAssignment
+    );
+    if is_about_placement && image.brokers().next().is_none() {
+        rejection.message.push_str(if image.serves_kafka() {
+            ". A topic needs brokers: start a Kafka broker whose \
+             controller.quorum.bootstrap.servers lists the addresses that `dmqctl kafka status` shows"
+        } else {
+            ". A topic needs brokers: register one with POST /brokers, or set kafka.port \
+             (spec.kafka on Kubernetes) and start Kafka brokers. To try the quorum out, run \
+             `dmqctl brokers fake` or `kubectl dmq brokers fake`"
+        });
+    }
+    rejection
 }
 
 /// Builds the error for a client that has too many idempotency keys. The rejection is not recorded
@@ -181,6 +204,9 @@ pub(super) async fn dry_run<T: Serialize>(
     choose_leaders(&app.handle, &app.sizes, &mut request.command).await?;
     match app.handle.preview(&view.image, request) {
         Ok(reply) => respond::viewed(&view, &show(&reply).ok_or_else(unexpected_reply)?),
-        Err(rejection) => Err(ApiError::from(rejection).at(view.last.index, view.last.term)),
+        Err(rejection) => {
+            let error = ApiError::from(with_broker_advice(rejection, &view.image));
+            Err(error.at(view.last.index, view.last.term))
+        }
     }
 }
