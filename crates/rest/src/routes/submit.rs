@@ -133,7 +133,8 @@ fn with_broker_advice(mut rejection: Rejection, image: &Image) -> Rejection {
     if is_about_placement && image.brokers().next().is_none() {
         rejection.message.push_str(if image.serves_kafka() {
             ". A topic needs brokers: start a Kafka broker whose \
-             controller.quorum.bootstrap.servers lists the addresses that `dmqctl kafka status` shows"
+             controller.quorum.bootstrap.servers lists the addresses that `dmqctl kafka status` \
+             shows"
         } else {
             ". A topic needs brokers: register one with POST /brokers, or set kafka.port \
              (spec.kafka on Kubernetes) and start Kafka brokers. To try the quorum out, run \
