@@ -36,19 +36,47 @@ const STREAM_WINDOW_BYTES: u32 = 8 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 /// Maximum number of connections waiting for their first byte or TLS handshake. Peers send
 /// immediately, so the oldest is closed when the limit is reached.
-pub(super) const PENDING_MAX: usize = 128;
+const PENDING_MAX: usize = 128;
 /// Maximum number of plaintext connections while TLS is required. They are served only to return an
 /// error.
 const DENIED_MAX: usize = 16;
 /// Maximum number of gRPC connections; each peer needs a few. Connections that have not made a call
 /// can be evicted.
-pub(super) const GRPC_MAX: usize = 256;
+const GRPC_MAX: usize = 256;
 /// Delay after a failed accept, to avoid spinning when file descriptors run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+
+/// The port's connection limits. Tests lower them, to reach them with few open files.
+#[derive(Clone, Copy)]
+pub(super) struct ConnectionLimits {
+    pub(super) pending: usize,
+    pub(super) denied: usize,
+    pub(super) grpc: usize,
+}
+
+impl ConnectionLimits {
+    pub(super) const DEFAULT: Self = Self {
+        pending: PENDING_MAX,
+        denied: DENIED_MAX,
+        grpc: GRPC_MAX,
+    };
+}
 
 /// Serves peers until `stop` resolves. TLS handshakes are CPU-intensive, so they run on the
 /// `handshakes` runtime, where they cannot delay Raft messages.
 pub async fn serve(
+    listener: Listener,
+    service: RaftService,
+    tls: PeerTls,
+    handshakes: runtime::Handle,
+    stop: impl Future<Output = ()>,
+) -> Result<(), tonic::transport::Error> {
+    let limits = ConnectionLimits::DEFAULT;
+    serve_within(limits, listener, service, tls, handshakes, stop).await
+}
+
+pub(super) async fn serve_within(
+    limits: ConnectionLimits,
     listener: Listener,
     service: RaftService,
     tls: PeerTls,
@@ -61,8 +89,9 @@ pub async fn serve(
         handshakes,
         pending: JoinSet::new(),
         order: VecDeque::new(),
-        denied: Slots::new(DENIED_MAX),
-        grpc: Slots::new(GRPC_MAX),
+        pending_max: limits.pending,
+        denied: Slots::new(limits.denied),
+        grpc: Slots::new(limits.grpc),
         rejections: RejectionLog::new("the peer port"),
     };
     let membership = MembershipServer::new(service.clone());
@@ -106,6 +135,7 @@ struct Acceptor {
     /// Connections waiting for their first byte or TLS handshake. `order` lists them oldest first.
     pending: JoinSet<(IpAddr, io::Result<Socket>)>,
     order: VecDeque<AbortHandle>,
+    pending_max: usize,
     /// Slots for plaintext connections while TLS is required.
     denied: Slots,
     /// Slots for gRPC connections.
@@ -119,7 +149,7 @@ impl Acceptor {
         loop {
             tokio::select! {
                 // Aborted tasks hold their sockets until they are joined, so cap the total too.
-                accepted = self.listener.accept(), if self.pending.len() < 2 * PENDING_MAX => match accepted {
+                accepted = self.listener.accept(), if self.pending.len() < 2 * self.pending_max => match accepted {
                     Ok((socket, peer)) => self.spawn_identify(socket, peer.ip()),
                     Err(error) => {
                         tracing::warn!(%error, "failed to accept a peer connection");
@@ -142,7 +172,7 @@ impl Acceptor {
     /// too many.
     fn spawn_identify(&mut self, socket: TcpStream, peer: IpAddr) {
         self.order.retain(|waiting| !waiting.is_finished());
-        if self.order.len() >= PENDING_MAX
+        if self.order.len() >= self.pending_max
             && let Some(oldest) = self.order.pop_front()
         {
             oldest.abort();

@@ -16,8 +16,7 @@ use crate::peer::PeerTls;
 use crate::peer::connect::{Target, dial};
 use crate::peer::connection_log::LinkError;
 use crate::peer::inbound::tests::local_peer;
-use crate::peer::server::GRPC_MAX;
-use crate::peer::tests::{Callee, batch, first, heartbeat, open_stream};
+use crate::peer::tests::{Callee, LIMIT, batch, first, heartbeat, open_stream};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
@@ -281,10 +280,10 @@ async fn clients_using_other_protocols_are_disconnected() {
 #[tokio::test]
 async fn unauthenticated_clients_cannot_crowd_out_members() {
     let ours = authority("ours");
-    let callee = Callee::start(Files::of(1, &ours).required(1));
+    let callee = Callee::small(Files::of(1, &ours).required(1));
     let mut clients = Vec::new();
     for words in [&b"PRI * HTTP/2"[..], b"GET / HT", b"\x16\x03\x01", b""] {
-        for _ in 0..300 {
+        for _ in 0..2 * LIMIT {
             let mut untrusted = TcpStream::connect(callee.address).await.unwrap();
             drop(untrusted.write_all(words).await);
             clients.push(untrusted);
@@ -299,9 +298,9 @@ async fn unauthenticated_clients_cannot_crowd_out_members() {
 /// Connections that have made a call are never evicted.
 #[tokio::test]
 async fn grpc_connections_are_limited() {
-    let callee = Callee::start(PeerTls::default());
+    let callee = Callee::small(PeerTls::default());
     let mut open = Vec::new();
-    for _ in 0..GRPC_MAX {
+    for _ in 0..LIMIT {
         let mut client = dial(&target(&callee, &PeerTls::default())).await.unwrap();
         client.hello(local_peer(2).hello(NodeId(1))).await.unwrap();
         open.push(client);
@@ -313,9 +312,9 @@ async fn grpc_connections_are_limited() {
 
 #[tokio::test]
 async fn connections_that_send_no_request_are_evicted_to_admit_a_peer() {
-    let callee = Callee::start(PeerTls::default());
+    let callee = Callee::small(PeerTls::default());
     let mut stalled = Vec::new();
-    for _ in 0..GRPC_MAX {
+    for _ in 0..LIMIT {
         let mut caller = TcpStream::connect(callee.address).await.unwrap();
         caller.write_all(&PREFACE[..1]).await.unwrap();
         // The server sends its HTTP/2 SETTINGS frame once the connection has a slot.
