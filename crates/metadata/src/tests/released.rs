@@ -1,6 +1,8 @@
 //! Checks that a long history at a released feature level produces the same states as that release,
 //! because a quorum at that level can contain members of both versions.
 
+mod level_8;
+
 use dmq_ids::Rng;
 
 use super::fixtures::{
@@ -183,6 +185,18 @@ fn with_fenced_brokers(level: u32) -> Cluster {
     cluster
 }
 
+fn serving_kafka_4_3(level: u32) -> Cluster {
+    let mut cluster = serving_at(FeatureLevel(level), 0);
+    let updates = vec![FeatureUpdate {
+        name: METADATA_VERSION.to_owned(),
+        level: KAFKA_4_3,
+        allow_downgrade: false,
+    }];
+    let upgrade = UpdateKafkaFeatures { updates };
+    cluster.expect(Command::UpdateKafkaFeatures(upgrade));
+    cluster
+}
+
 /// Runs a random history and combines the hashes that members compare after each entry.
 fn history_hash(mut cluster: Cluster, draw: fn(&Cluster, &mut Rng) -> Command) -> u128 {
     let mut rng = Rng::new(1);
@@ -214,16 +228,8 @@ fn level_5_history_matches_the_release() {
 
 #[test]
 fn level_7_history_matches_the_release() {
-    let mut cluster = serving_at(FeatureLevel(7), 0);
-    let updates = vec![FeatureUpdate {
-        name: METADATA_VERSION.to_owned(),
-        level: KAFKA_4_3,
-        allow_downgrade: false,
-    }];
-    let upgrade = UpdateKafkaFeatures { updates };
-    cluster.expect(Command::UpdateKafkaFeatures(upgrade));
     assert_eq!(
-        history_hash(cluster, any_level_7_command),
+        history_hash(serving_kafka_4_3(7), any_level_7_command),
         312_862_622_377_193_330_223_475_738_775_678_230_163
     );
 }
