@@ -1,6 +1,9 @@
 //! Renders the `dmq-kafka` chart. `e2e::kafka::chart` installs it.
 
+use std::process::Command;
+
 use dmq_crd::DmqMetadataCluster;
+use dmq_harness::checkout;
 use dmq_harness::kube::chart;
 use serde_json::{Value, json};
 
@@ -116,5 +119,52 @@ fn unsafe_or_unknown_value_is_rejected_with_its_name() {
     ] {
         let error = rendered(&values).unwrap_err();
         assert!(error.contains(expected), "{values}: {error}");
+    }
+}
+
+/// What Kubernetes does not let an upgrade change, and what clients and the stored data depend on.
+const STABLE_FIELDS: [&str; 9] = [
+    "/spec/selector",
+    "/spec/serviceName",
+    "/spec/podManagementPolicy",
+    "/spec/volumeClaimTemplates",
+    "/spec/clusterIP",
+    "/spec/ports",
+    "/spec/storage",
+    "/spec/store",
+    "/metadata/annotations/dmq.io~1kafka-passwords",
+];
+
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
+fn release_5_values_render_the_same_names_and_immutable_fields() {
+    let golden = checkout().join("tests/golden/release-5");
+    let directory = tempfile::tempdir().unwrap();
+    let copy = directory.path().join("dmq-kafka");
+    let mut cp = Command::new("cp");
+    cp.args(["-R", &chart("dmq-kafka")]).arg(&copy);
+    assert!(cp.status().unwrap().success());
+    // `helm upgrade --reuse-values` also replaces the new chart's defaults.
+    std::fs::copy(
+        golden.join("dmq-kafka-values.yaml"),
+        copy.join("values.yaml"),
+    )
+    .unwrap();
+    let released = objects(&std::fs::read_to_string(golden.join("dmq-kafka.yaml")).unwrap());
+    assert!(!released.is_empty());
+    for chart in [copy.to_str().unwrap(), &chart("dmq-kafka")] {
+        let values = "--set=scram.enabled=true,external.enabled=true,tls.secretName=tls";
+        let text = helm(&["template", "kafka", chart, "--kube-version=1.29.0", values]);
+        let now = objects(&text.unwrap());
+        for (key, before) in &released {
+            assert!(now.contains_key(key), "{key:?} is missing");
+            for field in STABLE_FIELDS {
+                assert_eq!(
+                    now[key].pointer(field),
+                    before.pointer(field),
+                    "{key:?} {field}"
+                );
+            }
+        }
     }
 }

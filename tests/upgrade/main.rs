@@ -1,5 +1,6 @@
 //! Compatibility with earlier releases.
 
+mod jobs;
 mod moves;
 mod rolling;
 mod rust_api;

@@ -4,7 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::plans::ThrottlesResponse;
-use dmq_harness::local::{Process, Quorum, QuorumOptions, Rest, start_fake_brokers, wait_until};
+use dmq_harness::local::{
+    Process, Quorum, QuorumOptions, Rest, report_in_sync, start_fake_brokers, wait_until,
+};
 use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
 
@@ -106,14 +108,11 @@ async fn check_and_complete(rest: &Rest, row: &Value) -> anyhow::Result<()> {
     }
     assert_eq!(minimum(rest).await?, 1);
     assert!(!has_fictitious_user(rest).await?);
-    let broker = rest.get(&format!("/brokers/{leader}")).await?;
-    let report = json!({
-        "brokerId": leader, "brokerEpoch": broker.number("brokerEpoch")?,
-        "leaderEpoch": row["leaderEpoch"], "partitionEpoch": row["partitionEpoch"],
-        "isr": row["replicas"],
-    });
-    let path = format!("/topics/single/partitions/{number}");
-    rest.patch(&path, &report).await?.success().map(drop)
+    let number = number.as_u64().context("partitionId")?;
+    report_in_sync(rest, "single", number)
+        .await?
+        .success()
+        .map(drop)
 }
 
 async fn minimum(rest: &Rest) -> anyhow::Result<u64> {

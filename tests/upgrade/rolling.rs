@@ -54,6 +54,7 @@ tests_of!(release_1, 1);
 tests_of!(release_2, 2);
 tests_of!(release_3, 3);
 tests_of!(release_4, 4);
+tests_of!(release_5, 5);
 
 struct Release {
     number: u8,
@@ -189,9 +190,7 @@ async fn report_health(old: &Release) -> anyhow::Result<()> {
 /// An exit code, the arguments of `dmqctl`, and a part of its output.
 type Case = (i32, &'static str, &'static str);
 
-const ON_EVERY_RELEASE: [Case; 12] = [
-    (1, "rebalance --dry-run", "does not support move jobs"),
-    (1, "jobs list", "does not support move jobs"),
+const ON_EVERY_RELEASE: [Case; 10] = [
     (0, "topics create new -r 1", "created"),
     (0, "topics list", "new"),
     (0, "topics delete new", "deleted"),
@@ -217,6 +216,11 @@ const FROM_LEVEL_6: [Case; 4] = [
     (0, "acls list", "No ACLs found"),
 ];
 
+const BELOW_LEVEL_8: [Case; 2] = [
+    (1, "rebalance --dry-run", "does not support move jobs"),
+    (1, "jobs list", "does not support move jobs"),
+];
+
 const ON_RELEASE_3: [Case; 1] = [(0, "quorum members", "0.2.0")];
 
 const ON_RELEASE_4: [Case; 2] = [
@@ -228,7 +232,16 @@ const ON_RELEASE_4: [Case; 2] = [
     ),
 ];
 
-const FROM_LEVEL_5: [Case; 7] = [
+const ON_RELEASE_5: [Case; 6] = [
+    (0, "quorum members", "0.4.0"),
+    (0, "rebalance --dry-run", "101"),
+    (0, "jobs list", "No jobs found"),
+    (1, "check", "offline"),
+    (0, "brokers quarantine 102 --token-file admin.txt", "102"),
+    (0, "brokers release 102 --token-file admin.txt", "102"),
+];
+
+const FROM_LEVEL_5: [Case; 6] = [
     // The upgrade guide waits for these between restarts.
     (
         0,
@@ -236,7 +249,6 @@ const FROM_LEVEL_5: [Case; 7] = [
         "node 1 is",
     ),
     (0, "quorum wait --caught-up 1 --max-wait 1m", "is caught up"),
-    (1, "check", "upgrade"),
     (0, "partitions list --offline", "Offline"),
     (0, "configs set topics orders retention.ms=1", "1 config"),
     (0, "topics alter orders -p 4", "from 3 to 4"),
@@ -254,10 +266,14 @@ async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
     if old.has_level_6 {
         FROM_LEVEL_6.iter().try_for_each(check)?;
     }
+    if old.number < 5 {
+        BELOW_LEVEL_8.iter().try_for_each(check)?;
+    }
     let specific: &[Case] = match old.number {
         1 | 2 => &BELOW_LEVEL_6,
         3 => &ON_RELEASE_3,
-        _ => &ON_RELEASE_4,
+        4 => &ON_RELEASE_4,
+        _ => &ON_RELEASE_5,
     };
     specific.iter().try_for_each(check)?;
     for (flags, expected) in [
@@ -277,6 +293,9 @@ async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
         return Ok(());
     }
     FROM_LEVEL_5.iter().try_for_each(check)?;
+    if old.number < 5 {
+        check(&(1, "check", "upgrade"))?;
+    }
 
     let mut command = shell.command("exec dmqctl watch");
     let watch = Process::start(&mut command, shell.dir().join("watch"))?;

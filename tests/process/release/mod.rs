@@ -1,9 +1,11 @@
 //! Access to each release's golden files, and the live responses that are compared with them.
 //! `tests/golden/README.md` describes the files.
 
+mod jobs;
 mod kafka;
 mod moves;
 mod open;
+mod quarantines;
 mod record;
 
 use std::path::{Path, PathBuf};
@@ -80,6 +82,11 @@ impl Release {
         self >= Self(4)
     }
 
+    /// Whether it supports feature level 8. Its data then also has [`jobs`] and [`quarantines`].
+    pub(crate) fn has_level_8(self) -> bool {
+        self >= Self(5)
+    }
+
     /// Adds the settings that the release's quorum had.
     pub(crate) fn configure(self, options: QuorumOptions) -> QuorumOptions {
         // No broker sends heartbeats.
@@ -131,6 +138,10 @@ impl Release {
         let fields = quorum.as_object_mut().context("not an object")?;
         fields.retain(|field, _| STABLE.contains(&field.as_str()));
         fields.insert("voters".to_owned(), voters);
+        if self.has_level_8() {
+            responses.insert("jobs".to_owned(), jobs::list(rest).await?.into());
+            responses.insert("quarantines".to_owned(), quarantines::list(rest).await?);
+        }
         responses.insert("repeated".to_owned(), keyed(rest).await?.json);
         Ok(responses.into())
     }
@@ -158,6 +169,11 @@ pub(crate) async fn keyed(rest: &Rest) -> anyhow::Result<HttpResponse> {
     let (path, headers) = ("/api/v1/metadata/topics", [("idempotency-key", "a-key")]);
     let response = rest.send(Method::POST, path, Some(body.to_string()), &headers);
     response.await?.success()
+}
+
+async fn read(rest: &Rest, path: &str) -> anyhow::Result<Value> {
+    let path = format!("{path}?consistency=linearizable");
+    Ok(rest.get(&path).await?.success()?.json)
 }
 
 /// Waits until all databases have the state at `index`.

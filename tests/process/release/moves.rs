@@ -5,14 +5,16 @@ use std::fs;
 
 use anyhow::Context as _;
 use dmq_api::rest::plans::ThrottlesResponse;
-use dmq_harness::local::{Process, Quorum, Rest, wait_until};
+use dmq_harness::local::{Process, Quorum, Rest, report_in_sync, wait_until};
 use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
+
+use super::read;
 
 const SOURCE: u32 = 101;
 const DESTINATION: u32 = 102;
 /// Bytes per second.
-const RATE: u64 = 1_000_000;
+pub(super) const RATE: u64 = 1_000_000;
 const MIN_ISR: &str = "min.insync.replicas";
 
 /// The move of a topic's only replica. The brokers are fakes, so it runs until [`finish`].
@@ -70,15 +72,8 @@ impl Move {
 
     /// Reports the new replica as in sync, as the leader would.
     async fn complete(&self, rest: &Rest) -> anyhow::Result<()> {
+        report_in_sync(rest, self.topic, 0).await?.success()?;
         let path = self.partition_path();
-        let partition = read(rest, &path).await?;
-        let leader = read(rest, &format!("/brokers/{SOURCE}")).await?;
-        let report = json!({
-            "brokerId": SOURCE, "brokerEpoch": leader["brokerEpoch"],
-            "leaderEpoch": partition["leaderEpoch"], "partitionEpoch": partition["partitionEpoch"],
-            "isr": [SOURCE, DESTINATION],
-        });
-        rest.patch(&path, &report).await?.success()?;
         assert_eq!(read(rest, &path).await?["replicas"], json!([DESTINATION]));
         Ok(())
     }
@@ -144,7 +139,7 @@ pub(crate) fn is_lowering(row: &Value) -> bool {
     resource.starts_with("users/lowered-min-isr:")
 }
 
-async fn clients(quorum: &mut Quorum) -> anyhow::Result<(Rest, Shell)> {
+pub(super) async fn clients(quorum: &mut Quorum) -> anyhow::Result<(Rest, Shell)> {
     let id = quorum.controller().await?;
     let shell = Shell::new(&format!("127.0.0.1:{}", quorum.node(id)?.rest_port))?;
     Ok((quorum.rest(id)?, shell))
@@ -153,9 +148,4 @@ async fn clients(quorum: &mut Quorum) -> anyhow::Result<(Rest, Shell)> {
 async fn throttles(rest: &Rest) -> anyhow::Result<ThrottlesResponse> {
     let throttles = read(rest, "/reassignments/throttles").await?;
     Ok(serde_json::from_value(throttles)?)
-}
-
-async fn read(rest: &Rest, path: &str) -> anyhow::Result<Value> {
-    let path = format!("{path}?consistency=linearizable");
-    Ok(rest.get(&path).await?.success()?.json)
 }

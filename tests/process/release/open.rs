@@ -9,7 +9,10 @@ use dmq_harness::local::{Postgres, Quorum, QuorumOptions, check_rows, server_bin
 use serde_json::{Value, json};
 
 use super::kafka::ServedMetadata;
-use super::{BROKERS, NODES, Release, SNAPSHOT, keyed, moves, options, projected, record, run};
+use super::{
+    BROKERS, NODES, Release, SNAPSHOT, jobs, keyed, moves, options, projected, quarantines, record,
+    run,
+};
 
 #[tokio::test]
 #[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
@@ -36,6 +39,12 @@ async fn release_4_data_opens_and_accepts_writes() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn release_5_data_opens_and_accepts_writes() -> anyhow::Result<()> {
+    open_and_write(Release(5)).await
+}
+
+#[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn release_2_backup_restores() -> anyhow::Result<()> {
     restore(Release(2)).await
@@ -51,6 +60,12 @@ async fn release_3_backup_restores() -> anyhow::Result<()> {
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn release_4_backup_restores() -> anyhow::Result<()> {
     restore(Release(4)).await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn release_5_backup_restores() -> anyhow::Result<()> {
+    restore(Release(5)).await
 }
 
 async fn restore(release: Release) -> anyhow::Result<()> {
@@ -85,6 +100,13 @@ async fn restore(release: Release) -> anyhow::Result<()> {
     }
     if release.has_level_7() {
         moves::check_running(&rest).await?;
+    }
+    if release.has_level_8() {
+        jobs::check_stale(&rest).await?;
+        ensure!(
+            is_subset(&before["quarantines"], &now["quarantines"]),
+            "{now}"
+        );
     }
     assert_eq!(
         keyed(&rest).await?.json["topicId"],
@@ -158,6 +180,10 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     let now = release.responses(&rest).await?;
     ensure!(is_subset(&before["repeated"], &now["repeated"]), "{now}");
     // Last, so that the moves must also survive the highest feature level and a restart.
+    if release.has_level_8() {
+        quarantines::release_all(&rest).await?;
+        jobs::finish(&rest).await?;
+    }
     if release.has_level_7() {
         moves::finish(&mut quorum).await?;
     }

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::kafka::{ServedMetadata, cordon_directory, write_level_6};
 use super::moves::Move;
-use super::{NODES, Release, keyed, options, projected, run};
+use super::{NODES, Release, jobs, keyed, options, projected, quarantines, run};
 
 pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Result<()> {
     let has_level_5 = release >= Release(2);
@@ -35,6 +35,10 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
         write_level_7(&mut quorum, "in-snapshot", 107).await?;
         Move::IN_SNAPSHOT.start(&mut quorum).await?;
     }
+    if release.has_level_8() {
+        jobs::start(&mut quorum).await?;
+        quarantines::impose(&mut quorum, quarantines::IN_SNAPSHOT).await?;
+    }
     quorum.same_state_everywhere().await?;
     for id in NODES {
         let rest = quorum.rest(id)?;
@@ -56,6 +60,10 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
         Move::IN_LOG.start(&mut quorum).await?;
     }
     let rest = controller(&mut quorum).await?;
+    if release.has_level_8() {
+        jobs::advance(&rest).await?;
+        quarantines::impose(&mut quorum, quarantines::IN_LOG).await?;
+    }
     write_changes(&rest, &brokers).await?;
 
     fs::create_dir_all(release.golden(""))?;

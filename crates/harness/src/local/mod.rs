@@ -38,4 +38,4 @@ pub use postgres::Postgres;
 pub use process::Process;
 pub use quorum::Quorum;
 pub use sample_data::{READER_TOKEN, reader_account};
-pub use workload::{Load, start_fake_brokers};
+pub use workload::{Load, report_in_sync, start_fake_brokers};

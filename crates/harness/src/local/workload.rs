@@ -11,12 +11,13 @@ use anyhow::{Context as _, ensure};
 use dmq_api::rest::topics::PartitionResponse;
 use dmq_checkers::operation::REPLICAS;
 use dmq_checkers::{History, Write};
+use serde_json::json;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use crate::load::{Client, Endpoint, Event, Meter, Writer, brokers};
-use crate::rest::Rest;
+use crate::rest::{HttpResponse, Rest};
 use crate::wait::wait_until;
 
 /// The topic whose partitions the clients update.
@@ -31,6 +32,24 @@ pub async fn start_fake_brokers(controller: &Rest) -> anyhow::Result<Vec<(u32, u
         epochs.push((id, brokers::start(&mut client, id).await?));
     }
     Ok(epochs)
+}
+
+/// Reports all replicas of a partition as in sync, as its leader would.
+pub async fn report_in_sync(
+    rest: &Rest,
+    topic: &str,
+    partition: u64,
+) -> anyhow::Result<HttpResponse> {
+    let path = format!("/topics/{topic}/partitions/{partition}");
+    let current = format!("{path}?consistency=linearizable");
+    let row = rest.get(&current).await?.success()?.json;
+    let leader = rest.get(&format!("/brokers/{}", row["leaderId"])).await?;
+    let report = json!({
+        "brokerId": row["leaderId"], "brokerEpoch": leader.number("brokerEpoch")?,
+        "leaderEpoch": row["leaderEpoch"], "partitionEpoch": row["partitionEpoch"],
+        "isr": row["replicas"],
+    });
+    rest.patch(&path, &report).await
 }
 
 fn client_of(node: &Rest) -> Client {
