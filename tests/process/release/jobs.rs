@@ -10,14 +10,8 @@ use super::read;
 
 const TOPIC: &str = "growing";
 const MOVES: u64 = 3;
-/// The fields of a job that are not stored.
-const DERIVED: [&str; 5] = [
-    "description",
-    "copy",
-    "unknownReason",
-    "waitingFor",
-    "moves",
-];
+/// The fields of a job that have text for people, which can change.
+const DERIVED: [&str; 4] = ["description", "unknownReason", "waitingFor", "moves"];
 
 /// Submits the job with the `dmqctl` next to the server binary.
 pub(super) async fn start(quorum: &mut Quorum) -> anyhow::Result<()> {
