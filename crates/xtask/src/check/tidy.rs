@@ -1,6 +1,7 @@
 //! Checks repository conventions that no other tool covers: file headers, file length, top-level
-//! entries and links in Markdown files.
+//! entries, file names and links in Markdown files.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::{Verdict, links, verdict};
@@ -42,7 +43,9 @@ const BANNED: [&str; 3] = [
 ];
 
 pub(super) fn check() -> anyhow::Result<Verdict> {
-    let mut findings: Vec<String> = files(&[])?.iter().filter_map(|it| misplaced(it)).collect();
+    let paths = files(&[])?;
+    let mut findings: Vec<String> = paths.iter().filter_map(|it| misplaced(it)).collect();
+    findings.extend(case_conflicts(&paths));
     for (path, text) in texts(&[])? {
         findings.extend(banned(&path, &text));
         findings.extend(links::missing_pages(&path, &text));
@@ -61,6 +64,18 @@ pub(super) fn check() -> anyhow::Result<Verdict> {
 fn misplaced(path: &str) -> Option<String> {
     let top = path.split('/').next().unwrap_or(path);
     (!TOP_LEVEL.contains(&top)).then(|| format!("{path}: `{top}` is not allowed at the top level"))
+}
+
+/// Reports files and directories that a case-insensitive file system, as on macOS, would merge.
+fn case_conflicts(paths: &[String]) -> Vec<String> {
+    let entries = paths.iter().flat_map(|path| Path::new(path).ancestors());
+    let entries: BTreeSet<&str> = entries.filter_map(Path::to_str).collect();
+    let mut seen = BTreeMap::new();
+    let conflicts = entries.into_iter().filter_map(|entry| {
+        let other = seen.insert(entry.to_lowercase(), entry)?;
+        Some(format!("{entry}: differs from {other} only in case"))
+    });
+    conflicts.collect()
 }
 
 fn banned(path: &str, text: &str) -> Vec<String> {
@@ -156,6 +171,16 @@ mod tests {
         assert_eq!(misplaced("crates/raft/src/lib.rs"), None);
         assert!(misplaced("notes.txt").is_some());
         assert!(misplaced("scripts/run.sh").is_some());
+    }
+
+    #[test]
+    fn names_that_differ_only_in_case_are_reported() {
+        let conflicts = |paths: [&str; 2]| case_conflicts(&paths.map(str::to_owned));
+        assert!(conflicts(["a/b", "a/c"]).is_empty());
+        assert!(conflicts(["a/b", "c/B"]).is_empty());
+        for paths in [["a/b", "a/B"], ["a/b/c", "a/B/d"], ["a/b", "a/B/c"]] {
+            assert_eq!(conflicts(paths), ["a/b: differs from a/B only in case"]);
+        }
     }
 
     #[test]
