@@ -33,6 +33,31 @@ jobs:
         uses: ./.github/actions/cache
         with:
           save: "true"
+  # The README's first two commands, without a cache, as a new user runs them.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: cargo build
+      - name: Run `cargo run -- dev` until node 1 is the controller
+        timeout-minutes: 10
+        run: |
+          # The limit of a Mac's terminal. The runner's is higher.
+          ulimit -S -n 256
+          cargo run -- dev &
+          dev=$!
+          until curl --silent --max-time 5 http://localhost:8080/api/v1/metadata/controller |
+            grep '"isLeader": *true'; do
+            kill -0 "$dev"
+            sleep 1
+          done
+          kill "$dev"
+          wait "$dev"
+      - name: Run `cargo test`
+        run: ulimit -S -n 256 && cargo test --no-fail-fast
   image:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
