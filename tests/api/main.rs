@@ -3,6 +3,7 @@
 mod bad_configuration;
 mod bad_input;
 mod kafka_export;
+mod large_bodies;
 mod offline_commands;
 mod operator_configuration;
 mod quarantine;

@@ -3,11 +3,14 @@
 pub(crate) mod body;
 mod decode_error;
 pub(crate) mod json;
+mod shape;
 mod value;
 
+use std::marker::PhantomData;
 use std::time::Duration;
 
 use axum::extract::{FromRequest, FromRequestParts, Query, RawPathParams, Request};
+use bytes::Bytes;
 use dmq_api::rest::{header, query};
 use dmq_api::status::Code;
 use dmq_metadata::{Fingerprint, Idempotency, IdempotencyKey, LogIndex};
@@ -17,6 +20,7 @@ use http::header::{CONTENT_TYPE, IF_MATCH};
 use http::request::Parts;
 use serde::de::DeserializeOwned;
 
+use self::shape::ShapeLimits;
 use crate::auth::{Caller, admission};
 use crate::error::ApiError;
 use crate::routes::summary::on_scan_thread;
@@ -34,8 +38,9 @@ pub(crate) struct Params<T>(pub(crate) T);
 /// Extracts a required JSON body.
 pub(crate) struct Json<T>(pub(crate) T);
 
-/// Extracts a JSON body that may list every partition.
-pub(crate) struct Upload<T>(pub(crate) T);
+/// Extracts a JSON body that may list every partition. It stays unparsed while its request waits for
+/// other plans, because only the unparsed size counts towards the limit on buffered bodies.
+pub(crate) struct Upload<T>(Bytes, PhantomData<T>);
 
 /// Extracts the query, body, headers and caller of a write request.
 pub(crate) struct Write<Q, B> {
@@ -203,14 +208,28 @@ impl<T: DeserializeOwned + Send + 'static> FromRequest<App> for Upload<T> {
         let (parts, content) = request.into_parts();
         let bytes = body::read_for_route(app, &parts, content).await?;
         body::require_json(&parts.headers)?;
-        if bytes.len() <= body::BODY_BYTES_MAX {
-            return json::read(&bytes).map(Self);
-        }
-        // The usual parser gives better errors, but needs many times the body's memory.
-        let parsed = on_scan_thread(move || serde_json::from_slice::<T>(&bytes)).await?;
-        let invalid = |error| ApiError::new(Code::MalformedJson, format!("invalid body: {error}"));
-        parsed.map(Self).map_err(invalid)
+        let counts = app.handle.view().image.counts();
+        let limits = ShapeLimits::of_plan(counts.topics, counts.partitions);
+        without_blocking(bytes.clone(), move |bytes| json::check(bytes, limits)).await?;
+        Ok(Self(bytes, PhantomData))
     }
+}
+
+impl<T: DeserializeOwned + Send + 'static> Upload<T> {
+    pub(crate) async fn parse(self) -> Result<T, ApiError> {
+        without_blocking(self.0, json::parse).await
+    }
+}
+
+/// Reads a large body on another thread, so that it does not delay broker heartbeats.
+async fn without_blocking<T: Send + 'static>(
+    bytes: Bytes,
+    read: impl FnOnce(&[u8]) -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    if bytes.len() <= body::BODY_BYTES_MAX {
+        return read(&bytes);
+    }
+    on_scan_thread(move || read(&bytes)).await?
 }
 
 /// Parses an optional JSON body.

@@ -106,17 +106,22 @@ pub fn resolve_file<'a>(
         validate(image, partition, &to)?;
         Ok(Move::new(partition.key(), partition.target().to_vec(), to))
     };
+    let mut count = 0;
     for (name, number, replicas) in entries {
         match to_move(name, number, replicas) {
             Ok(entry) => moves.push(entry),
-            Err(problem) => problems.push(format!("{}:{number}: {problem}", name.escape_debug())),
+            Err(problem) => {
+                count += 1;
+                if problems.len() < LISTED_MAX {
+                    problems.push(format!("{}:{number}: {problem}", name.escape_debug()));
+                }
+            }
         }
     }
     if problems.is_empty() {
         return Ok(moves);
     }
-    let count = problems.len();
-    let list = listed(&problems[..count.min(LISTED_MAX)], count as u64);
+    let list = listed(&problems, count);
     Err(Rejection {
         code: RejectionCode::InvalidRequest,
         message: format!("the plan does not fit this cluster, so nothing was changed:{list}"),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use axum::body::Body;
+use axum::body::{Body, HttpBody as _};
 use bytes::{Bytes, BytesMut};
 use dmq_api::rest::PREFIX;
 use dmq_api::status::Code;
@@ -27,6 +27,11 @@ const DEADLINES: Deadlines = Deadlines {
 };
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// A body of up to this size never waits for others.
+const SMALL_BYTES_MAX: usize = 64 * 1024;
+
+/// Limits how many bodies at a time may grow beyond [`SMALL_BYTES_MAX`].
+static BODY_PERMITS: Semaphore = Semaphore::const_new(32);
 /// Only one body at a time may grow beyond [`BODY_BYTES_MAX`].
 static UPLOAD_PERMIT: Semaphore = Semaphore::const_new(1);
 
@@ -144,11 +149,18 @@ async fn collect(
     };
     let mut whole = BytesMut::from(first);
     whole.extend_from_slice(&second);
-    let mut permit = None;
+    let mut body_permit = None;
+    let mut upload_permit = None;
     while whole.len() <= limit {
-        if whole.len() > BODY_BYTES_MAX && permit.is_none() {
-            permit = UPLOAD_PERMIT.acquire().await.ok();
+        // With a `Content-Length`, a body waits before it takes memory, and is allocated once.
+        let announced = usize::try_from(body.size_hint().lower()).map_or(limit, |it| it.min(limit));
+        let expected = whole.len() + announced;
+        if expected > BODY_BYTES_MAX && upload_permit.is_none() {
+            upload_permit = UPLOAD_PERMIT.acquire().await.ok();
+        } else if expected > SMALL_BYTES_MAX && upload_permit.is_none() && body_permit.is_none() {
+            body_permit = BODY_PERMITS.acquire().await.ok();
         }
+        whole.reserve(announced);
         match next(chunk_timeout, body).await? {
             Some(data) => whole.extend_from_slice(&data),
             None => break,

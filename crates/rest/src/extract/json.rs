@@ -3,19 +3,32 @@
 use dmq_api::status::Code;
 use serde::de::DeserializeOwned;
 
+use super::body::BODY_BYTES_MAX;
+use super::shape::ShapeLimits;
 use super::value::Value;
 use crate::error::ApiError;
-
-/// Maximum nesting depth of objects and arrays. The deepest valid request has 6 levels.
-const DEPTH_MAX: usize = 32;
 
 /// Some tools prepend this to UTF-8 text.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
+    check(body, ShapeLimits::ORDINARY)?;
+    parse(body)
+}
+
+pub(super) fn check(body: &[u8], limits: ShapeLimits) -> Result<(), ApiError> {
     reject_utf16(body)?;
+    limits.check(body)
+}
+
+/// Parses a body that has passed [`check`].
+pub(super) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
-    reject_deep_nesting(body)?;
+    if body.len() > BODY_BYTES_MAX {
+        // A `Value` gives better errors, but needs many times the body's memory.
+        let invalid = |error| ApiError::new(Code::MalformedJson, format!("invalid body: {error}"));
+        return serde_json::from_slice(body).map_err(invalid);
+    }
     let value: Value = serde_json::from_slice(body).map_err(|error| {
         let detail = format!("the body is not valid JSON: {error}");
         ApiError::new(Code::MalformedJson, detail)
@@ -33,26 +46,6 @@ fn reject_utf16(body: &[u8]) -> Result<(), ApiError> {
         }
         _ => Ok(()),
     }
-}
-
-/// Limits the nesting depth before parsing, because the parser recurses for each level.
-fn reject_deep_nesting(body: &[u8]) -> Result<(), ApiError> {
-    let (mut depth, mut in_string, mut escaped) = (0_usize, false, false);
-    for &byte in body {
-        match byte {
-            _ if escaped => escaped = false,
-            b'\\' if in_string => escaped = true,
-            b'"' => in_string = !in_string,
-            b'{' | b'[' if !in_string => depth += 1,
-            b'}' | b']' if !in_string => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        if depth > DEPTH_MAX {
-            let detail = format!("the body is nested deeper than {DEPTH_MAX} levels");
-            return Err(ApiError::new(Code::MalformedJson, detail));
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

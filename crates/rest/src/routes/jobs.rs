@@ -64,11 +64,12 @@ async fn submit_job(
     Extension(caller): Extension<Caller>,
     _: Params<NoBody>,
     headers: HeaderMap,
-    Upload(body): Upload<JobRequest>,
+    upload: Upload<JobRequest>,
 ) -> Result<Response, ApiError> {
     reject_key(&headers)?;
     require_leader(&app.handle.status())?;
     let permit = wait_for_turn().await?;
+    let body = upload.parse().await?;
     confirmed_leader(&app.handle).await?;
     let (view, runner) = (app.handle.view(), Arc::clone(&app.jobs));
     let (spec, request) =

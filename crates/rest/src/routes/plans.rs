@@ -90,9 +90,8 @@ async fn plan_reassignments(
     State(app): State<App>,
     headers: HeaderMap,
     Params(query): Params<PlanQuery>,
-    Upload(request): Upload<PlanSpec>,
+    upload: Upload<PlanSpec>,
 ) -> Result<Response, ApiError> {
-    validate(&request)?;
     let read = ReadRequest {
         linearizable: true,
         min_index: None,
@@ -100,6 +99,8 @@ async fn plan_reassignments(
     };
     // Read only after the wait, so that the plan is current and waiting requests hold no old state.
     let permit = wait_for_turn().await?;
+    let request = upload.parse().await?;
+    validate(&request)?;
     let view = app.handle.read(read).await?;
     // Measure after the read, so that the sizes include every move that the state shows as done.
     let sizes = app.sizes.fresh().await;
