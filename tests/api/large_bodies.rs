@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::task::{JoinSet, LocalSet};
 
 const LIMIT_MIB: u64 = 384;
-const TOPICS: usize = 15;
+const TOPICS: usize = 25;
 const PARTITIONS_PER_TOPIC: usize = 1_000;
 const BODY_BYTES: usize = 1 << 20;
 const PLAN_BYTES: usize = BODY_BYTES + 400 * TOPICS * PARTITIONS_PER_TOPIC;
@@ -151,7 +151,7 @@ async fn plans_and_jobs_of_any_shape_fit_under_a_memory_limit() -> anyhow::Resul
     let checks = r#"{"plan":{"goal":"REBALANCE"},"acceptedChecks":[@"a"]}"#;
     let checks = Case {
         reason: "expected one of",
-        ..Case::flood(JOBS, checks, r#""a","#, 4 * 65_000)
+        ..Case::flood(JOBS, checks, r#""a","#, 4 * 75_000)
     };
     assert_rejected(&ports, &[vec![file], vec![checks; 4]].concat()).await?;
 
