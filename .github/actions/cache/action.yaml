@@ -29,6 +29,7 @@ runs:
         $HOME/.cache/dmq-metadata/s3
         $HOME/.cache/dmq-metadata/tools
         target/debug
+        target/macos
         END
         EOF
         # Without this, .ci/run would build in a different directory than the other jobs.
@@ -46,7 +47,9 @@ runs:
         path: ${{ steps.cache.outputs.paths }}
     - if: inputs.save == 'true'
       shell: bash
-      run: cargo clean --workspace
+      run: |
+        cargo clean --workspace
+        cargo clean --workspace --target aarch64-apple-darwin --target-dir target/macos
     - if: inputs.save == 'true'
       uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:

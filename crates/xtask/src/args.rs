@@ -21,7 +21,7 @@ enum Command {
     /// their own.
     Demo(cluster::demo::Options),
     /// Check formatting, Clippy lints, crate layering, repository conventions, generated files,
-    /// workflows and dependencies.
+    /// other platforms, workflows and dependencies.
     Lint {
         /// Checks to run. Defaults to all of them.
         checks: Vec<String>,

@@ -1,12 +1,13 @@
 //! `cargo xtask lint` checks crate layering, repository conventions, the rules table, formatting,
-//! Clippy lints, generated files, the GitHub workflows and the dependencies. It reports every
-//! failure and never modifies files.
+//! Clippy lints, other platforms, generated files, the GitHub workflows and the dependencies. It
+//! reports every failure and never modifies files.
 
 mod cycles;
 mod drift;
 mod external;
 mod layers;
 mod links;
+mod platforms;
 mod rules;
 mod tidy;
 
@@ -55,12 +56,14 @@ enum Verdict {
 
 type Check = (&'static str, fn() -> anyhow::Result<Verdict>);
 
-const CHECKS: [Check; 9] = [
+const CHECKS: [Check; 11] = [
     ("layers", layers::check),
     ("tidy", tidy::check),
     ("rules", rules::check),
     ("fmt", format),
     ("clippy", clippy),
+    ("macos", platforms::macos),
+    ("windows", platforms::windows),
     ("drift", drift::check),
     ("package", package),
     ("workflows", external::workflows),
