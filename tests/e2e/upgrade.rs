@@ -9,6 +9,7 @@ use dmq_harness::kube::{
     Load, Namespace, Operator, Quorum, apply, chart, get, kubectl, start_s3, until,
 };
 use dmq_harness::release::Release;
+use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
@@ -71,6 +72,7 @@ fn previous_version_operator_and_quorum_upgrade_without_losing_writes() -> anyho
     let topics = create_topics_during(&quorum, || {
         upgrade_operator_only(&operator, &quorum, &spec)?;
         load.wait_more(200)?;
+        upgrade_and_roll_back_nodes(&quorum, &spec)?;
         upgrade_nodes(&quorum, &spec)
     })?;
     println!("FIGURE topics created during the upgrade: {}", topics.len());
@@ -173,6 +175,20 @@ fn upgrade_operator_only(operator: &Operator, quorum: &Quorum, spec: &str) -> an
     Ok(())
 }
 
+fn upgrade_and_roll_back_nodes(quorum: &Quorum, spec: &str) -> anyhow::Result<()> {
+    let spec = spec.replace(
+        "updateStrategy: {",
+        "updateStrategy: {featureLevel: Manual, ",
+    );
+    for version in [env!("CARGO_PKG_VERSION"), PREVIOUS.version] {
+        let before = quorum.pod_uids()?;
+        quorum.reapply(&format!("{spec}\n  version: {version}"))?;
+        let status = settled_at(quorum, version)?;
+        assert_eq!(replaced(quorum, &before)?, 3, "{status:#}");
+    }
+    Ok(())
+}
+
 fn upgrade_nodes(quorum: &Quorum, spec: &str) -> anyhow::Result<()> {
     let before = quorum.pod_uids()?;
     quorum.reapply(spec)?;
@@ -182,6 +198,8 @@ fn upgrade_nodes(quorum: &Quorum, spec: &str) -> anyhow::Result<()> {
     for pod in quorum.pods()?.values() {
         assert_eq!(pod["status"]["qosClass"], "BestEffort", "{pod:#}");
     }
+    let shown = Shell::new("")?.out(&format!("kubectl dmq status -n {}", quorum.namespace()))?;
+    assert!(shown.contains("Set spec.pod.resources.requests"), "{shown}");
     until("the feature level is the highest supported one", || {
         let features = quorum.read("meta", "/features")?;
         Ok((features["featureLevel"] == features["supportedMax"]).then_some(()))
