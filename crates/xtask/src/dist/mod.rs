@@ -84,7 +84,7 @@ mod tests {
     fn workflow_builds_in_the_base_image_of_the_dockerfile() {
         let dockerfile = std::fs::read_to_string(root().join("Dockerfile")).unwrap();
         let after = |prefix: &str| dockerfile.lines().find_map(|it| it.strip_prefix(prefix));
-        let base = after("FROM ").unwrap().trim_end_matches(" AS build");
+        let base = after("FROM ").unwrap().trim_end_matches(" AS toolchain");
         let base = base.replace("${RUST}", after("ARG RUST=").unwrap());
         assert!(workflow().contains(&format!("image: {base}\n")), "{base}");
     }
