@@ -5,7 +5,8 @@
 //! - [`image`] builds this checkout's container images as archives. Our own images contain only
 //!   static binaries. The PostgreSQL image is assembled from Debian packages (`postgres.sh`), with
 //!   the same user, paths and main environment variables as the official one. An optional
-//!   Kafka image is assembled from the host's JDK and Kafka's jars (`image/kafka.sh`).
+//!   Kafka image is assembled from the host's JDK and Kafka's jars (`image/kafka.sh`). Packages
+//!   also provide stand-ins for kind's node image and the Dockerfile's base image.
 //! - [`cluster`] starts a Kubernetes cluster of up to three nodes with those images loaded. Its
 //!   binaries are installed from conda-forge or built with Go, and then cached. Each node and the
 //!   control plane has its own network and mount namespaces, set up by `cluster.sh`. All state

@@ -278,10 +278,17 @@ pub fn say(line: &str) {
     });
 }
 
-/// Returns a path for re-executing this binary. It goes through `/proc`, because a build may have
-/// replaced the original file.
+/// Returns a path for re-executing this binary. On Linux it goes through `/proc`, because a build
+/// may have replaced the original file.
 pub fn own_executable() -> String {
-    format!("/proc/{}/exe", std::process::id())
+    if cfg!(target_os = "linux") {
+        format!("/proc/{}/exe", std::process::id())
+    } else {
+        std::env::current_exe()
+            .unwrap_or_default()
+            .display()
+            .to_string()
+    }
 }
 
 /// Formats a command for display.

@@ -12,15 +12,15 @@ use crate::{apt, conda, process};
 
 const ACTIONLINT: &str = "1.7.12";
 const CARGO_DENY: &str = "0.19.0";
+const KIND: &str = "0.30.0";
+/// The closest version to `rust-toolchain.toml` that comes with the macOS standard library.
+const CONDA_RUST: &str = "1.96.0";
 
 /// Returns the path of `actionlint`, which comes from conda-forge or is built with Go.
 pub fn actionlint() -> anyhow::Result<PathBuf> {
     from_conda_or_source("actionlint", ACTIONLINT, |prefix| {
-        let package = format!("github.com/rhysd/actionlint/cmd/actionlint@v{ACTIONLINT}");
-        let mut install = Command::new(go(prefix)?);
-        install.arg("install").arg(package);
-        install.env("GOBIN", prefix.join("bin"));
-        process::run(install)
+        let package = "github.com/rhysd/actionlint/cmd/actionlint";
+        go_install(prefix, package, ACTIONLINT)
     })
 }
 
@@ -36,6 +36,24 @@ pub fn cargo_deny() -> anyhow::Result<PathBuf> {
     })
 }
 
+/// Returns a `rustc` that has the standard library of `target`: the toolchain's own if it has that
+/// library or `rustup` can add it, and otherwise conda-forge's.
+pub fn rustc_for(target: &str) -> anyhow::Result<PathBuf> {
+    let mut print = Command::new("rustc");
+    print.args(["--print=target-libdir", "--target", target]);
+    let library = PathBuf::from(process::output(print)?.trim_end());
+    let mut add = Command::new("rustup");
+    add.args(["target", "add", target]);
+    // `rustup` may be installed without managing this `rustc`.
+    if library.is_dir() || (process::run(add).is_ok() && library.is_dir()) {
+        return Ok("rustc".into());
+    }
+    provide("rustc", &format!("{CONDA_RUST}-{target}"), |prefix| {
+        let rust = format!("rust={CONDA_RUST}");
+        conda::install(prefix, &[&rust, &format!("rust-std-{target}={CONDA_RUST}")])
+    })
+}
+
 /// Returns the path of an OCI registry server. Its Debian package is only unpacked, because
 /// installing it would enable a service that listens on every interface.
 pub fn registry() -> anyhow::Result<PathBuf> {
@@ -47,6 +65,33 @@ pub fn registry() -> anyhow::Result<PathBuf> {
         unpack.args(["-c", script]).current_dir(prefix);
         process::run(unpack)
     })
+}
+
+/// Returns the path of `kind`, which is built with Go.
+pub(crate) fn kind() -> anyhow::Result<PathBuf> {
+    provide("kind", KIND, |prefix| {
+        go_install(prefix, "sigs.k8s.io/kind", KIND)
+    })
+}
+
+/// Returns the path of a `dockerd` for kind, which has its client and containerd beside it. Debian
+/// 12's cannot start a privileged container on a host that lacks a capability, as sandboxes do.
+pub(crate) fn dockerd() -> anyhow::Result<PathBuf> {
+    provide("dockerd", "trixie", |prefix| {
+        apt::update()?;
+        let mut unpack = Command::new("sh");
+        unpack
+            .args(["-c", include_str!("docker.sh")])
+            .current_dir(prefix);
+        process::step("unpacking Debian 13's Docker", unpack)
+    })
+}
+
+fn go_install(prefix: &Path, package: &str, version: &str) -> anyhow::Result<()> {
+    let mut install = Command::new(go(prefix)?);
+    install.arg("install").arg(format!("{package}@v{version}"));
+    install.env("GOBIN", prefix.join("bin"));
+    process::run(install)
 }
 
 fn from_conda_or_source(

@@ -14,8 +14,8 @@ use crate::{conda, process, workspace};
 /// A binary's name and the Go package it is built from.
 type Binary = (&'static str, &'static str);
 
-/// The components of a local cluster, plus `helm`.
-const BINARIES: [Binary; 10] = [
+/// The components of a local cluster, plus `helm`, and `kubeadm` for kind's node image.
+const BINARIES: [Binary; 11] = [
     ("coredns", "github.com/coredns/coredns"),
     ("etcd", "go.etcd.io/etcd/server/v3"),
     ("helm", "helm.sh/helm/v3/cmd/helm"),
@@ -26,6 +26,7 @@ const BINARIES: [Binary; 10] = [
     ),
     ("kube-proxy", "k8s.io/kubernetes/cmd/kube-proxy"),
     ("kube-scheduler", "k8s.io/kubernetes/cmd/kube-scheduler"),
+    ("kubeadm", "k8s.io/kubernetes/cmd/kubeadm"),
     ("kubectl", "k8s.io/kubernetes/cmd/kubectl"),
     ("kubelet", "k8s.io/kubernetes/cmd/kubelet"),
     ("network-policies", "dmq.io/tests/cluster/network-policies"),

@@ -283,7 +283,6 @@ policies)
     ;;
 load-image)
     # VALUE is the path of the image archive.
-    until [ -S /run/containerd/containerd.sock ]; do sleep 0.1; done
     exec ctr -n k8s.io images import "$value"
     ;;
 api-is-ready)

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::directory::Cluster;
 use super::{Provider, kind, prerequisites};
-use crate::image::{self, Archive, Contents, DemoBuild};
+use crate::image::{self, Archive, Contents};
 use crate::process::{output, say, step};
 use crate::progress::Steps;
 use crate::workspace::root;
@@ -23,12 +23,21 @@ const OPERATOR_NAMESPACE: &str = "dmq-system";
 /// nothing else would restart the pods.
 const IMAGE_ANNOTATION: &str = "demo-image";
 
+const FIRST_TOPIC: &str = "
+To create a first topic, on three fake brokers that store nothing:
+  kubectl dmq brokers fake &
+  kubectl dmq brokers wait --caught-up 103
+  kubectl dmq topics create orders";
+
 /// Options for the demo.
 #[derive(Debug, Args)]
 pub struct Options {
     /// How to run the cluster.
     #[arg(long, value_enum, default_value = "kind")]
     provider: Provider,
+    /// The `kind` node image, which selects the Kubernetes version, such as `kindest/node:v1.34.0`.
+    #[arg(long, value_name = "IMAGE")]
+    node_image: Option<String>,
     /// Name of the cluster.
     #[arg(long, default_value = "dmq-demo")]
     name: String,
@@ -42,26 +51,27 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
     let up = super::Options {
         nodes: 1,
         provider: Some(options.provider),
-        node_image: None,
+        node_image: options.node_image.clone(),
         name: options.name.clone(),
         kept_images: false,
         images: Contents::default(),
         owned: false,
     };
-    let mut build = None;
-    super::start(&up, &steps, || {
-        let is_offline = options.provider == Provider::Local;
-        Ok(build.insert(image::for_demo(is_offline)?).archives())
-    })?;
-    let build = build.context("the images were not built")?;
-    let deployed = deploy(&cluster, &build, &steps);
+    super::start(&up, &steps)?;
+    let deployed = deploy(&cluster, options.provider, &steps);
     drop(steps);
     // A cluster needs inspecting and deleting after a failure too.
     say(&usage(&cluster));
-    deployed
+    deployed?;
+    say(FIRST_TOPIC);
+    Ok(())
 }
 
-fn deploy(cluster: &Cluster, build: &DemoBuild, steps: &Steps) -> anyhow::Result<()> {
+fn deploy(cluster: &Cluster, provider: Provider, steps: &Steps) -> anyhow::Result<()> {
+    steps.announce("building the images");
+    let is_offline = provider == Provider::Local;
+    let build = image::for_demo(is_offline)?;
+    super::load(cluster, &build.archives(), steps)?;
     steps.announce("installing the operator and `kubectl dmq`");
     install_plugin(cluster, &build.plugin).context("failed to install `kubectl dmq`")?;
     install_operator(cluster, &build.operator)?;
@@ -127,10 +137,14 @@ fn apply_example(cluster: &Cluster, image: &Archive) -> anyhow::Result<()> {
     fs::write(&manifest, output(render)?)?;
     apply.arg(manifest);
     say(output(apply)?.trim_end());
-    let mut wait = kubectl(cluster, "default", &["wait", "--filename", EXAMPLE]);
-    wait.args(["--for=condition=Ready", "--timeout=10m"]);
-    step("waiting for the quorum", wait)
-        .context("the quorum is not ready: see `kubectl describe dmqmc,pods`")
+    for (what, condition) in [("quorum", "Ready"), ("database", "ProjectionHealthy")] {
+        let mut wait = kubectl(cluster, "default", &["wait", "--filename", EXAMPLE]);
+        wait.args([&format!("--for=condition={condition}"), "--timeout=10m"]);
+        step(&format!("waiting for the {what}"), wait).with_context(|| {
+            format!("the {what} is not ready: see `kubectl describe dmqmc,pods`")
+        })?;
+    }
+    Ok(())
 }
 
 /// Returns the archive's name, which includes a hash of its contents.

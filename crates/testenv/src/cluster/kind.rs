@@ -19,15 +19,13 @@ use crate::{apt, process};
 const MARK: &str = "kind.yaml";
 
 /// The number of steps that [`up`] announces.
-pub(super) const STEPS: usize = 3;
+pub(super) const STEPS: usize = 1;
 
-/// Creates the cluster if it does not exist, and loads the images. A newly created cluster is
-/// deleted on failure.
+/// Creates the cluster if it does not exist. A newly created cluster is deleted on failure.
 pub(super) fn up(
     cluster: &Cluster,
     options: &Options,
     steps: &Steps,
-    build: impl FnOnce() -> anyhow::Result<Vec<Archive>>,
 ) -> anyhow::Result<RunningCluster> {
     ensure!(
         apt::find("kind").is_some(),
@@ -37,10 +35,8 @@ pub(super) fn up(
     let mut file = configuration(options.nodes, options.node_image.as_deref());
     file["nodes"][0]["extraMounts"] =
         json!([{"hostPath": "/dev/null", "containerPath": signature(cluster)}]);
-    // Report a conflict before the slow build, and look again after it.
+    // A conflict must leave no directory behind, which would look like another provider's cluster.
     is_reusable(cluster, options, &file)?;
-    steps.announce("building the images");
-    let archives = build()?;
     fs::create_dir_all(&cluster.run)
         .with_context(|| format!("failed to create {}", cluster.run.display()))?;
     // Otherwise, a cluster that another run is still creating would look interrupted.
@@ -67,8 +63,7 @@ pub(super) fn up(
             create.arg("--config").arg(&mark);
             process::step("creating the kind cluster", create)?;
         }
-        steps.announce("loading the images");
-        load(cluster, &archives)
+        anyhow::Ok(())
     };
     let made = make();
     if made.is_err()
@@ -138,7 +133,7 @@ fn is_foreign(cluster: &Cluster, containers: &[String]) -> anyhow::Result<bool> 
     Ok(!process::output(inspect)?.contains(&signature(cluster)))
 }
 
-fn load(cluster: &Cluster, archives: &[Archive]) -> anyhow::Result<()> {
+pub(super) fn load(cluster: &Cluster, archives: &[Archive]) -> anyhow::Result<()> {
     // `kind` nodes come with their own pause image.
     for archive in archives.iter().filter(|it| !it.reference.contains("pause")) {
         let path = archive.path.to_string_lossy();

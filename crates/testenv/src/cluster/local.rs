@@ -6,10 +6,9 @@ use std::net::TcpListener;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
-use std::thread;
 use std::time::Instant;
 
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 
 use super::directory::{Cluster, clusters};
 use super::handle::RunningCluster;
@@ -35,28 +34,24 @@ const BINARIES: [(&str, &str); 9] = [
 ];
 
 /// The number of steps that [`up`] announces.
-pub(super) const STEPS: usize = 4;
+pub(super) const STEPS: usize = 3;
 
-/// Starts the cluster. If it is already running, only loads the images that have changed.
+/// Starts the cluster, unless it is already running.
 pub(super) fn up(
     cluster: &Cluster,
     options: &Options,
     steps: &Steps,
-    build: impl FnOnce() -> anyhow::Result<Vec<Archive>>,
 ) -> anyhow::Result<RunningCluster> {
     steps.announce("checking prerequisites");
     check_host(&cluster.run)?;
     steps.announce("installing the Kubernetes binaries");
     let bin = binaries::provide_all()?;
-    steps.announce("building the images");
-    let archives = build()?;
     steps.announce("starting the nodes");
     let _lock = lock_clusters()?;
     let mut owner = None;
     if is_healthy(cluster) {
         cluster.check_nodes(options.nodes)?;
         say(&format!("cluster `{}` is already running", cluster.name));
-        images::load(cluster, options.nodes, &archives)?;
     } else {
         ensure!(
             !cluster.run.join("state.json").exists(),
@@ -69,7 +64,7 @@ pub(super) fn up(
         if options.owned {
             owner = Some(owner::hold(cluster)?);
         }
-        let started = start(cluster, options.nodes, &archives);
+        let started = start(cluster, options.nodes);
         if started.is_err() {
             processes::stop(cluster)?;
             let logs = cluster.logs();
@@ -81,6 +76,15 @@ pub(super) fn up(
         started?;
     }
     Ok(RunningCluster::new(cluster, owner))
+}
+
+/// Loads the images that have changed.
+pub(super) fn load(cluster: &Cluster, archives: &[Archive]) -> anyhow::Result<()> {
+    let _lock = lock_clusters()?;
+    let nodes = cluster
+        .nodes()
+        .context("the cluster is no longer running")?;
+    images::load(cluster, nodes, archives)
 }
 
 /// Stops the cluster and removes its directory.
@@ -152,12 +156,8 @@ fn create_run_dir(cluster: &Cluster, bin: &Path) -> anyhow::Result<()> {
     Ok(fs::write(script, include_str!("cluster.sh"))?)
 }
 
-fn start(cluster: &Cluster, nodes: u8, archives: &[Archive]) -> anyhow::Result<()> {
+fn start(cluster: &Cluster, nodes: u8) -> anyhow::Result<()> {
     let begun = Instant::now();
-    let ready = |what: &str| {
-        let seconds = begun.elapsed().as_secs_f64();
-        say(&format!("{what} ready after {seconds:.1} s"));
-    };
     let mut parts = Components::new(cluster);
     let control = parts.open(0, "")?;
     serve(&mut parts, control)?;
@@ -170,20 +170,10 @@ fn start(cluster: &Cluster, nodes: u8, archives: &[Archive]) -> anyhow::Result<(
         parts.start_script(holder, "containerd", node)?;
         holders.push((node, holder));
     }
-    thread::scope(|scope| {
-        let loading = scope.spawn(|| images::load(cluster, nodes, archives));
-        let made = make_kubernetes(&mut parts, control, &holders);
-        if made.is_err() {
-            // Otherwise the image loader would wait forever for a node that will never start.
-            processes::stop(cluster)?;
-        }
-        made?;
-        ready(&format!("{nodes} nodes"));
-        let loaded = loading.join();
-        loaded.map_err(|_| anyhow!("the image loading thread panicked"))??;
-        ready(&format!("{} images on every node", archives.len()));
-        cluster.complete(nodes)
-    })
+    make_kubernetes(&mut parts, control, &holders)?;
+    let seconds = begun.elapsed().as_secs_f64();
+    say(&format!("{nodes} nodes ready after {seconds:.1} s"));
+    cluster.complete(nodes)
 }
 
 /// Forwards a host port to the API server, and writes a kubeconfig that points to it.

@@ -15,14 +15,16 @@ mod processes;
 mod serve;
 mod teardown;
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use anyhow::ensure;
 use clap::Subcommand;
 
-use crate::image::Archive;
+use crate::image::{Archive, kind_node};
 use crate::process::say;
 use crate::progress::Steps;
+use crate::tools;
 use directory::Cluster;
 pub use handle::RunningCluster;
 use options::DEFAULT_NAME;
@@ -80,25 +82,25 @@ pub fn run(command: Command) -> anyhow::Result<()> {
 /// Starts the cluster, or reuses it if it is already running. On return, it can schedule pods.
 pub fn up(options: &Options) -> anyhow::Result<RunningCluster> {
     let steps = Steps::new(step_count(Provider::or_default(options.provider)));
-    start(options, &steps, || {
-        images::archives(options.kept_images, options.images)
-    })
+    let running = start(options, &steps)?;
+    steps.announce("building the images");
+    let archives = images::archives(options.kept_images, options.images)?;
+    load(&Cluster::of(&options.name)?, &archives, &steps)?;
+    Ok(running)
 }
 
-/// Returns the number of steps that [`start`] announces.
+/// Returns the number of steps to start a cluster, build the images and load them.
 fn step_count(provider: Provider) -> usize {
-    match provider {
+    let to_start = match provider {
         Provider::Local => local::STEPS,
         Provider::Kind => kind::STEPS,
-    }
+    };
+    to_start + 2
 }
 
-/// Like [`up`], with the images that `build` returns. It is called after the provider's checks.
-fn start(
-    options: &Options,
-    steps: &Steps,
-    build: impl FnOnce() -> anyhow::Result<Vec<Archive>>,
-) -> anyhow::Result<RunningCluster> {
+/// Starts the cluster without our images. This comes before their slow build, so that a broken
+/// setup fails early.
+fn start(options: &Options, steps: &Steps) -> anyhow::Result<RunningCluster> {
     let cluster = Cluster::of(&options.name)?;
     let provider = Provider::or_default(options.provider);
     ensure!(
@@ -113,9 +115,31 @@ fn start(
         options.name
     );
     match provider {
-        Provider::Local => local::up(&cluster, options, steps, build),
-        Provider::Kind => kind::up(&cluster, options, steps, build),
+        Provider::Local => local::up(&cluster, options, steps),
+        Provider::Kind => kind::up(&cluster, options, steps),
     }
+}
+
+fn load(cluster: &Cluster, archives: &[Archive], steps: &Steps) -> anyhow::Result<()> {
+    steps.announce("loading the images");
+    if kind::made(cluster) {
+        kind::load(cluster, archives)
+    } else {
+        local::load(cluster, archives)
+    }
+}
+
+/// Installs what a test needs to run kind on a host without Docker or a registry, and returns the
+/// environment variables that point to it.
+pub fn offline_kind() -> anyhow::Result<Vec<(&'static str, OsString)>> {
+    let dockerd = tools::dockerd()?;
+    let node = kind_node::archive(&binaries::provide_all()?)?;
+    Ok(vec![
+        ("DMQ_TEST_KIND", tools::kind()?.into()),
+        ("DMQ_TEST_KIND_NODE_ARCHIVE", node.path.into()),
+        ("DMQ_TEST_DOCKER", dockerd.with_file_name("docker").into()),
+        ("DMQ_TEST_DOCKERD", dockerd.into()),
+    ])
 }
 
 /// Installs a local cluster's binaries ahead of time. Errors are ignored here, because `up` reports
@@ -126,6 +150,7 @@ pub fn prepare(provider: Option<Provider>) {
         drop(helm());
         if rustix::process::geteuid().is_root() {
             drop(binaries::provide_all());
+            drop(tools::kind());
         }
     }
 }

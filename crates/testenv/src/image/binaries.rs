@@ -101,7 +101,7 @@ fn remove_with_hard_links(path: &Path) -> anyhow::Result<()> {
     Ok(fs::remove_file(path)?)
 }
 
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
 

@@ -88,8 +88,9 @@ fn build_in_docker() -> anyhow::Result<BTreeMap<String, Vec<u8>>> {
     Ok(binaries)
 }
 
+/// Selects the binary and not its package, which shares the build with `cargo run`.
 fn build_plugin() -> anyhow::Result<Vec<u8>> {
-    let command = cargo(&["build", "--package=dmq-ctl", "--bin", CTL]);
+    let command = cargo(&["build", "--bin", CTL]);
     let built = artifacts(command, "`kubectl dmq`")?;
     let path = built.into_iter().find_map(|it| it.executable);
     Ok(fs::read(path.context("cargo did not build dmqctl")?)?)

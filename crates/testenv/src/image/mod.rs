@@ -2,14 +2,17 @@
 //! can load without a registry.
 
 mod binaries;
+mod debian;
 mod demo;
 mod docker;
 mod dynamic;
 mod kafka;
+pub(crate) mod kind_node;
 mod oci;
 mod postgres;
 mod product;
 mod published;
+mod rust;
 mod store;
 
 use std::ffi::OsString;
@@ -22,7 +25,7 @@ use crate::apt;
 use crate::process::say;
 pub use binaries::is_static;
 pub(crate) use binaries::links_statically;
-pub(crate) use demo::{DemoBuild, for_demo};
+pub(crate) use demo::for_demo;
 pub use oci::architecture;
 pub use product::Contents;
 pub use published::{Platform, write_layout};
@@ -82,9 +85,13 @@ pub fn for_tests(contents: Contents) -> anyhow::Result<Vec<(&'static str, OsStri
         rustix::process::geteuid().is_root(),
         "starting a Docker daemon with its own root directory requires root"
     );
-    apt::provide(&[("dockerd", "docker.io"), ("docker", "docker.io")])?;
+    apt::provide(&[
+        ("dockerd", "docker.io"),
+        ("docker", "docker.io"),
+        ("ip", "iproute2"),
+    ])?;
     let mut images = Map::new();
-    for Archive { reference, path } in all(contents)? {
+    for Archive { reference, path } in all(contents)?.into_iter().chain([rust::archive()?]) {
         images.insert(reference, Value::from(path.to_string_lossy()));
     }
     Ok(vec![

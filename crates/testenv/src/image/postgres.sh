@@ -1,8 +1,4 @@
-#!/bin/sh
-# What lies in the PostgreSQL image: `postgres.sh packages` prints the files of the Debian packages, whose names hold their
-# versions; after it, `postgres.sh layer` makes `layer.tar` of them in the current folder.
-set -eu
-export LC_ALL=C
+# The contents of the PostgreSQL image.
 
 # What a server and a shell script need, and nss_wrapper, which the official image has for unknown
 # users. Everything else follows from what these depend on.
@@ -15,48 +11,16 @@ left_out="adduser debconf debianutils dpkg gcc-12-base init-system-helpers libau
     libsepol2 libz3-4 locales lsb-base mawk openssl passwd perl perl-base perl-modules-5.36 postgresql-client-common
     postgresql-common readline-common ssl-cert sensible-utils sysvinit-utils tar ucf usrmerge [^_]*-perl"
 
-# apt as if nothing were installed. This machine's own state stays as it is.
-fresh_apt() {
-    apt-get -qq -o Dir::State::status=/dev/null -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= \
-        -o APT::Sandbox::User=root "$@"
-}
-
-packages() {
-    # Each line is '<address>' <file> <size> <checksum>.
-    # shellcheck disable=SC2086
-    lines=$(fresh_apt --print-uris -y --no-install-recommends install $wanted)
-    pattern=$(echo $left_out | tr ' ' '|')
-    echo "$lines" | sed -n "s/^'[^']*' \([^ ]*\) .*/\1/p" | grep -Ev "^($pattern)_" | sort
-}
-
-# The files of the packages, without their installation scripts. Debian's `/bin`, `/lib` and their like are links today, though
-# packages still name them.
-unpack() {
-    # A file is <name>_<version>_<architecture>.deb, with a colon in the version written `%3a`.
-    # shellcheck disable=SC2046
-    fresh_apt download $(sed 's/_/=/; s/_.*//; s/%3a/:/' packages.txt)
-    for folder in bin sbin lib lib64; do
-        mkdir -p "root/usr/$folder"
-        ln -s "usr/$folder" "root/$folder"
-    done
-    for package in *.deb; do
-        dpkg-deb --fsys-tarfile "$package" | tar --extract --preserve-permissions --keep-directory-symlink --directory root
-    done
-}
-
-# Documentation, translations, headers, services of a whole machine, compiled queries.
+# Headers, services of a whole machine, compiled queries.
 remove_unused() {
     rm -rf etc/cron* etc/init.d etc/pam.d usr/include usr/lib/systemd usr/share/bash-completion usr/share/bug \
-        usr/share/doc usr/share/doc-base usr/share/info usr/share/lintian usr/share/locale usr/share/man usr/share/perl5 \
+        usr/share/doc-base usr/share/lintian usr/share/perl5 \
         usr/share/zoneinfo/right usr/lib/*/gconv usr/lib/postgresql/15/lib/bitcode usr/lib/postgresql/15/lib/llvmjit* \
         usr/share/postgresql/15/man var/lib/dpkg
 }
 
 # What installation scripts would do, and what the official image has.
 complete() {
-    ln -sf dash usr/bin/sh
-    rm -rf var/run
-    ln -s /run var/run
     cat >etc/passwd <<END
 root:x:0:0:root:/root:/bin/sh
 postgres:x:999:999::/var/lib/postgresql:/bin/sh
@@ -86,17 +50,10 @@ pack() {
     tar --append $options --owner 999 --group 999 $theirs
 }
 
-case $1 in
-packages)
-    packages >packages.txt
-    cat packages.txt
-    ;;
-layer)
-    umask 022
+layer() {
     unpack
     cd root
     remove_unused
     complete
     pack
-    ;;
-esac
+}
