@@ -28,6 +28,7 @@ jobs:
       # These tools are preinstalled on the runner. Log their versions for bug reports.
       - name: Print tool versions
         run: kind version && docker version && kubectl version --client && helm version
+      # `e2e::demo` creates a second cluster, also from `kindest/node`.
       - name: Test on a three-node kind cluster
         run: cargo xtask test --short chart kube e2e --provider kind
   # No cache, because a new user has none.

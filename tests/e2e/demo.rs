@@ -1,28 +1,120 @@
 //! Runs `cargo xtask demo` and the commands that it prints. It creates a cluster of its own, and
 //! the suite's cluster plays the one in the user's `KUBECONFIG`.
 
+mod kind;
+
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
+use std::process::Command;
 
-use anyhow::Context as _;
 use dmq_harness::checkout;
+use dmq_harness::image::Docker;
 use dmq_harness::kube::get;
 use dmq_harness::local::page_blocks;
 
-use crate::tour::run_line;
+use crate::tour::run_in;
 
 const XTASK: &str = r#""${DMQ_XTASK_BIN:?}""#;
 
-/// The name of a cluster that is deleted on drop.
-struct DemoCluster(String);
+/// A user's shell, and the demo's cluster, which is deleted on drop.
+struct Demo {
+    name: String,
+    command: String,
+    /// What the demo printed, once it has run.
+    output: String,
+    /// A private daemon, to use instead of the host's.
+    docker: Option<Docker>,
+}
 
-impl DemoCluster {
+impl Demo {
+    fn new(provider: &str, flags: &str, docker: Option<Docker>) -> anyhow::Result<Self> {
+        // One name per checkout, so that the next run deletes the cluster of a killed test.
+        let name = format!("{provider}-{:x}", checkout().metadata()?.ino());
+        let command = format!(
+            "HELM_KUBECONTEXT=absent HELM_KUBEAPISERVER=https://localhost:1 \
+             {XTASK} demo --provider {provider} --name {name} {flags}"
+        );
+        let demo = Self {
+            name,
+            command,
+            output: String::new(),
+            docker,
+        };
+        demo.delete()?;
+        Ok(demo)
+    }
+
+    /// Runs a script after the `export` lines that the demo has printed.
+    fn shell(&self, script: &str) -> anyhow::Result<String> {
+        let mut lines = self.printed("To use");
+        lines.retain(|line| line.starts_with("export "));
+        let mut bash = Command::new("bash");
+        if let Some(docker) = &self.docker {
+            bash = docker.command("bash");
+            lines.push(r#"PATH="${DMQ_TEST_KIND%/*}:${DMQ_TEST_DOCKER%/*}:$PATH""#);
+        }
+        bash.args(["-e", "-o", "pipefail"]);
+        lines.push(script);
+        run_in(bash, &lines.join("\n"))
+    }
+
+    /// Returns the commands that the demo printed under a heading.
+    fn printed(&self, heading: &str) -> Vec<&str> {
+        let lines = self.output.lines();
+        let section = lines.skip_while(|line| !line.starts_with(heading)).skip(1);
+        section.map_while(|line| line.strip_prefix("  ")).collect()
+    }
+
+    fn run_and_check(&mut self) -> anyhow::Result<()> {
+        self.output = self.shell(&self.command)?;
+        compare_with_readme(&self.output)?;
+        assert!(get(&["dmqmc", "meta-postgres", "-n", "default"]).is_err());
+        let status = self.shell(self.printed("To use")[2])?;
+        assert!(status.contains("Controller:"), "{status}");
+        assert!(!status.contains("resources.requests"), "{status}");
+        let first_topic = self.printed("To create a first topic").join("\n");
+        let created = self.shell(&format!("trap 'kill $!' EXIT\n{first_topic}"))?;
+        assert!(created.contains("topic orders created"), "{created}");
+        self.repeat()
+    }
+
+    fn repeat(&self) -> anyhow::Result<()> {
+        let before = self.pods("dmq-metadata,dmq-operator")?;
+        assert_eq!(before.split_whitespace().count(), 4);
+        // Helm was interrupted, and another tool has switched the exported kubeconfig's context.
+        let output = self.shell(&format!(
+            "kubectl label secret -n dmq-system -l owner=helm --overwrite status=pending-install
+             ours=$(kubectl config current-context)
+             kubectl config set current-context absent
+             {}
+             kubectl config use-context $ours",
+            self.command
+        ))?;
+        compare_with_readme(&output)?;
+        let after = self.pods("dmq-metadata,dmq-operator")?;
+        assert_eq!(after, before, "the repeated run restarted pods");
+        Ok(())
+    }
+
+    /// Returns the UIDs of the pods of these applications.
+    fn pods(&self, applications: &str) -> anyhow::Result<String> {
+        self.shell(&format!(
+            "kubectl get pods --all-namespaces -o jsonpath='{{.items[*].metadata.uid}}' \
+             --selector 'app.kubernetes.io/name in ({applications})'"
+        ))
+    }
+
+    fn delete_as_printed(&self) -> anyhow::Result<()> {
+        self.shell(&self.printed("To delete")[0].replace("cargo xtask", XTASK))?;
+        self.shell(r#"test ! -e "$KUBECONFIG""#).map(drop)
+    }
+
     fn delete(&self) -> anyhow::Result<String> {
-        run_line(&format!("{XTASK} cluster down --name {}", self.0))
+        self.shell(&format!("{XTASK} cluster down --name {}", self.name))
     }
 }
 
-impl Drop for DemoCluster {
+impl Drop for Demo {
     fn drop(&mut self) {
         let _ = self.delete();
     }
@@ -53,37 +145,13 @@ fn compare_with_readme(output: &str) -> anyhow::Result<()> {
 
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
-fn demo_starts_a_quorum_and_can_be_repeated() -> anyhow::Result<()> {
+fn demo_runs_on_the_local_provider() -> anyhow::Result<()> {
     let kubeconfig = PathBuf::from(std::env::var("KUBECONFIG")?);
-    let is_kind = kubeconfig.with_file_name("kind.yaml").exists();
-    let provider = if is_kind { "kind" } else { "local" };
-    // One name per checkout, so that the next run deletes the cluster of a killed test.
-    let cluster = DemoCluster(format!("e2e-{:x}", checkout().metadata()?.ino()));
-    cluster.delete()?;
-    let demo = format!(
-        "HELM_KUBECONTEXT=absent {XTASK} demo --provider {provider} --name {}",
-        cluster.0
-    );
-    let output = run_line(&demo)?;
-    compare_with_readme(&output)?;
-    assert!(get(&["dmqmc", "meta-postgres", "-n", "default"]).is_err());
-
-    let (_, usage) = output
-        .split_once("To use the cluster:\n")
-        .context("no usage")?;
-    let lines: Vec<&str> = usage.lines().collect();
-    let in_demo = |line: &str| run_line(&format!("{} && {} && {line}", lines[0], lines[1]));
-    assert!(in_demo(lines[2])?.contains("Controller:"));
-
-    let pods = "kubectl get pods --all-namespaces -o jsonpath='{.items[*].metadata.uid}' \
-                --selector 'app.kubernetes.io/name in (dmq-metadata,dmq-operator)'";
-    let before = in_demo(pods)?;
-    assert_eq!(before.split_whitespace().count(), 4);
-    // The label of a release whose installation was interrupted.
-    in_demo("kubectl label secret -n dmq-system -l owner=helm --overwrite status=pending-install")?;
-    compare_with_readme(&run_line(&demo)?)?;
-    assert_eq!(in_demo(pods)?, before, "the repeated run restarted pods");
-
-    run_line(&lines.last().unwrap().replace("cargo xtask", XTASK))?;
-    in_demo(r#"test ! -e "$KUBECONFIG""#).map(drop)
+    if kubeconfig.with_file_name("kind.yaml").exists() {
+        println!("SKIPPED: the local provider's demo, because the suite runs on kind");
+        return Ok(());
+    }
+    let mut demo = Demo::new("local", "", None)?;
+    demo.run_and_check()?;
+    demo.delete_as_printed()
 }

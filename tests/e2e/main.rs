@@ -9,6 +9,7 @@ mod backup;
 mod bad_input;
 mod demo;
 mod drains;
+mod failover;
 mod guides;
 mod hibernate;
 mod kafka;

@@ -29,10 +29,11 @@ fn run_block(mark: &str) -> anyhow::Result<Vec<String>> {
 }
 
 pub(crate) fn run_line(line: &str) -> anyhow::Result<String> {
-    let output = Command::new("bash")
-        .args(["-c", line])
-        .current_dir(checkout())
-        .output()?;
+    run_in(Command::new("bash"), line)
+}
+
+pub(crate) fn run_in(mut bash: Command, line: &str) -> anyhow::Result<String> {
+    let output = bash.args(["-c", line]).current_dir(checkout()).output()?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     println!("$ {line}\n{text}");
     if !output.status.success() {

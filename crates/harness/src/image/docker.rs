@@ -1,13 +1,13 @@
-//! A private Docker daemon for one test. It has its own data directory and socket, has no
-//! networking, and leaves nothing behind.
+//! A private Docker daemon for one test. It has its own data directory and socket, has no route
+//! out, and leaves nothing behind.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
-use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::local::wait_until;
@@ -15,10 +15,23 @@ use crate::local::wait_until;
 /// Time allowed for a graceful shutdown before the daemon is killed.
 const STOP_LIMIT: Duration = Duration::from_secs(30);
 
-/// Runs in a private mount namespace, so the daemon's mounts disappear when it exits. The tmpfs
-/// mounts hide the host's config and containerd, and catch the key file and plugin directory, whose
-/// paths are not configurable.
-const ISOLATION_SCRIPT: &str = r#"mkdir -p /etc/docker && mount -t tmpfs tmpfs /etc/docker && mount -t tmpfs tmpfs /run && exec "$0" "$@""#;
+/// The first process of private mount, network and PID namespaces, so the daemon's mounts, firewall
+/// rules and containers disappear when it exits. It stops the daemon when its stdin is closed.
+///
+/// The tmpfs mounts hide the host's config and containerd, and catch the key file and plugin
+/// directory, whose paths are not configurable.
+const ISOLATION_SCRIPT: &str = r#"
+mkdir -p /etc/docker
+mount -t tmpfs tmpfs /etc/docker
+mount -t tmpfs tmpfs /run
+PATH="${0%/*}:$PATH:/usr/sbin"
+ip link set lo up
+exec 3<&0
+"$0" "$@" &
+daemon=$!
+(cat <&3; kill $daemon) &
+wait $daemon
+"#;
 
 /// A running daemon that is stopped on drop.
 #[derive(Debug)]
@@ -43,23 +56,17 @@ impl Docker {
         let path = |name: &str| dir.path().join(name).display().to_string();
         let mut command = Command::new("unshare");
         command
-            .args([
-                "--mount",
-                "--propagation",
-                "private",
-                "sh",
-                "-c",
-                ISOLATION_SCRIPT,
-            ])
+            .args(["--mount", "--net", "--pid", "--mount-proc", "--kill-child"])
+            .args(["sh", "-ec", ISOLATION_SCRIPT])
             .arg(program("DMQ_TEST_DOCKERD")?)
             .args(["--data-root", &path("data"), "--exec-root", &path("exec")])
             .args(["--pidfile", &path("pid"), "--host"])
             .arg(format!("unix://{}", path("socket")))
-            .args(["--bridge=none", "--iptables=false", "--ip6tables=false"])
-            // vfs copies layers instead of mounting them. It works on any file system, and these
-            // images are small.
-            .arg("--storage-driver=vfs")
-            .stdin(Stdio::null())
+            // A relative path keeps the containers under this process's resource limits.
+            .arg("--cgroup-parent=dmq-docker")
+            // Makes every pull fail at once, without a DNS query.
+            .env("HTTPS_PROXY", "http://127.0.0.1:1")
+            .stdin(Stdio::piped())
             .stdout(log.try_clone()?)
             .stderr(log);
         let daemon = command.spawn().context("failed to start dockerd")?;
@@ -80,18 +87,28 @@ impl Docker {
         Ok(self.run(&["version"]).ok().map(drop))
     }
 
+    /// Builds a command that uses this daemon, and can reach the ports that it publishes.
+    pub fn command(&self, binary: impl AsRef<OsStr>) -> Command {
+        let socket = self.dir.path().join("socket");
+        let mut command = Command::new("nsenter");
+        command
+            .arg(format!("--net=/proc/{}/ns/net", self.daemon.id()))
+            .arg(binary)
+            .env("DOCKER_HOST", format!("unix://{}", socket.display()))
+            // Ignore the user's credentials and contexts.
+            .env("DOCKER_CONFIG", self.dir.path())
+            .env_remove("DOCKER_CONTEXT");
+        command
+    }
+
     /// Runs the Docker CLI against this daemon and returns its stdout.
     ///
     /// # Errors
     /// Fails with the CLI's stderr if the command fails.
     pub fn run(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        let socket = self.dir.path().join("socket");
-        let output = Command::new(&self.client)
+        let output = self
+            .command(&self.client)
             .args(arguments)
-            .env("DOCKER_HOST", format!("unix://{}", socket.display()))
-            // Ignore the user's credentials and contexts.
-            .env("DOCKER_CONFIG", self.dir.path())
-            .env_remove("DOCKER_CONTEXT")
             .env("DOCKER_BUILDKIT", if self.buildkit { "1" } else { "0" })
             .env("BUILDKIT_PROGRESS", "plain")
             .stdin(Stdio::null())
@@ -113,10 +130,7 @@ impl Docker {
 
 impl Drop for Docker {
     fn drop(&mut self) {
-        if let Some(pid) = Pid::from_raw(self.daemon.id().cast_signed()) {
-            // This fails harmlessly if the daemon has already exited.
-            let _ = kill_process(pid, Signal::TERM);
-        }
+        drop(self.daemon.stdin.take());
         let asked = Instant::now();
         while matches!(self.daemon.try_wait(), Ok(None)) {
             if asked.elapsed() > STOP_LIMIT {

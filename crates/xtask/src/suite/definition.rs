@@ -57,6 +57,8 @@ pub(super) enum Need {
     /// A three-node cluster with the images preloaded, plus `kubectl` and `helm`. Only one
     /// module of tests uses a cluster at a time.
     Kubernetes,
+    /// kind, a Docker daemon and a node image. With `--provider kind`, the tests use the host's.
+    Kind,
     /// Builds the images with the optimised production binaries.
     ReleaseBuild,
     /// Tests every crash point, instead of an eighth of them that rotates daily.
@@ -74,6 +76,7 @@ impl Need {
             Self::Release(Release::FIRST) if test.contains("first_release") => true,
             Self::Release(Release::FOURTH) if test.starts_with("watcher::") => true,
             Self::Release(release) => test.contains(&format!("release_{}", release.number)),
+            Self::Kind => test.starts_with("demo::kind"),
             Self::KafkaImage => test.starts_with("kafka::"),
             _ => true,
         }

@@ -74,8 +74,10 @@ impl<'a> Prerequisites<'a> {
                 .iter()
                 .all(|(satisfied, _)| *satisfied != need)
             {
-                self.satisfied
-                    .push((need, satisfy(need, self.images, self.profile)?));
+                self.satisfied.push((
+                    need,
+                    satisfy(need, self.images, self.profile, self.provider)?,
+                ));
             }
             let satisfied = self
                 .satisfied
@@ -134,7 +136,12 @@ impl Drop for Prerequisites<'_> {
 }
 
 /// Installs or builds a prerequisite, and returns the environment variables that point to it.
-fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result<Environment> {
+fn satisfy(
+    need: Need,
+    images: image::Contents,
+    profile: &str,
+    provider: Provider,
+) -> anyhow::Result<Environment> {
     let path = |name, path: PathBuf| vec![(name, path.into())];
     let install = |binaries| apt::provide(binaries).map(|()| Environment::new());
     Ok(match need {
@@ -178,6 +185,10 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
         Need::Lua => install(&[("lua5.1", "lua5.1")])?,
         Need::Helm => vec![path_with(cluster::helm()?)?],
         Need::Images => image::for_tests(images)?,
+        Need::Kind => match provider {
+            Provider::Local => cluster::offline_kind()?,
+            Provider::Kind => Environment::new(),
+        },
         Need::Publishing => {
             apt::provide(&[("skopeo", "skopeo")])?;
             path("DMQ_TEST_REGISTRY_BIN", dmq_testenv::tools::registry()?)

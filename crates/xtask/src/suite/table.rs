@@ -1,5 +1,7 @@
 //! Defines the test suites: their scope, prerequisites, and short and long forms.
 
+use std::time::Duration;
+
 use super::definition::{Form, Need, Suite};
 use crate::release::Release;
 
@@ -328,12 +330,15 @@ pub(super) const SUITES: [Suite; 25] = [
                 Need::LatestReleaseImages,
                 Need::ReleaseBuild,
                 Need::KafkaImage,
+                Need::Kind,
             ],
             ..Form::whole(7200)
         },
         short: Some(Form {
-            arguments: &["lifecycle::", "tour::", "replace::", "demo::"],
-            ..Form::whole(300)
+            needs: &[Need::Kind],
+            // The demo's test runs `failover`, `tour` and `replace` on its own cluster.
+            arguments: &["lifecycle::", "tour::every_block", "demo::kind"],
+            time: Duration::from_mins(12),
         }),
         is_optimised: true,
         shows_output: true,
@@ -343,6 +348,7 @@ pub(super) const SUITES: [Suite; 25] = [
             "operator",
             "guides",
             "secure",
+            "demo",
             "lifecycle",
             "bad_input",
             "scale",
