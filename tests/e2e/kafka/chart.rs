@@ -36,9 +36,10 @@ const STEPS: [(&str, Step); 6] = [
     ("upgrading Kafka", upgrade_kafka),
 ];
 
-struct Release {
-    quorum: Quorum,
-    shell: Shell,
+/// An installed chart with a client that keeps writing.
+pub(super) struct Release {
+    pub(super) quorum: Quorum,
+    pub(super) shell: Shell,
     driver: Driver,
     runtime: Runtime,
 }
@@ -50,7 +51,7 @@ fn chart_fails_no_write_from_installation_to_removal() -> anyhow::Result<()> {
     let (namespace, started) = (Namespace::new("e2e-chart")?, Instant::now());
     let run = || {
         let holder = lease_holder()?;
-        let mut release = Release::install(namespace.name())?;
+        let mut release = Release::install(namespace.name(), &chart("dmq-kafka"), 3, &json!({}))?;
         for (what, step) in STEPS {
             println!("[{:4} s] {what}", started.elapsed().as_secs());
             step(&mut release).with_context(|| format!("step failed: {what}"))?;
@@ -93,7 +94,12 @@ fn lease_holder() -> anyhow::Result<[Value; 2]> {
 }
 
 impl Release {
-    fn install(ns: &str) -> anyhow::Result<Self> {
+    pub(super) fn install(
+        ns: &str,
+        chart: &str,
+        replicas: usize,
+        properties: &Value,
+    ) -> anyhow::Result<Self> {
         let (shell, runtime) = (Shell::new("")?, Runtime::new()?);
         let internal =
             "--output=jsonpath={.items[*].status.addresses[?(@.type=='InternalIP')].address}";
@@ -109,24 +115,16 @@ impl Release {
         ))?;
         let small = |memory| json!({"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"memory": memory}});
         let values = json!({
+            "replicas": replicas, "properties": properties,
             "image": OLDEST_IMAGE, "resources": small("1Gi"), "quorum": {"pod": {"resources": small("512Mi")}},
             "tls": {"secretName": "tls"}, "scram": {"enabled": true}, "external": {"enabled": true},
         });
         let file = shell.dir().join("values.json");
         std::fs::write(&file, values.to_string())?;
         let values = format!("--values={}", file.display());
-        let chart = chart("dmq-kafka");
         println!(
             "{}",
-            helm(&[
-                "install",
-                "kafka",
-                &chart,
-                "-n",
-                ns,
-                &values,
-                "--timeout=8m"
-            ])?
+            helm(&["install", "kafka", chart, "-n", ns, &values, "--timeout=8m"])?
         );
 
         let java = java_outside()?;
@@ -138,7 +136,7 @@ impl Release {
             driver,
             runtime,
         };
-        release.settle(3)?;
+        release.settle(replicas)?;
         release.start_load(addresses[0])?;
         Ok(release)
     }
@@ -173,18 +171,18 @@ impl Release {
         self.run(&["load-progress"]).map(drop)
     }
 
-    fn run(&mut self, words: &[&str]) -> anyhow::Result<String> {
+    pub(super) fn run(&mut self, words: &[&str]) -> anyhow::Result<String> {
         let response = self.runtime.block_on(self.driver.run(words, || Ok(())))?;
         response.map_err(|error| anyhow!("{} failed: {error}", words[0]))
     }
 
-    fn plugin(&self, arguments: &str) -> anyhow::Result<String> {
+    pub(super) fn plugin(&self, arguments: &str) -> anyhow::Result<String> {
         let ns = self.quorum.namespace();
         self.shell
             .out(&format!("kubectl dmq {arguments} -q kafka-meta -n {ns}"))
     }
 
-    fn upgrade(&self, value: &str) -> anyhow::Result<String> {
+    pub(super) fn upgrade(&self, value: &str) -> anyhow::Result<String> {
         let (chart, ns) = (chart("dmq-kafka"), self.quorum.namespace());
         helm(&[
             "upgrade",
@@ -198,7 +196,7 @@ impl Release {
         ])
     }
 
-    fn pods(&self) -> anyhow::Result<Vec<Value>> {
+    pub(super) fn pods(&self) -> anyhow::Result<Vec<Value>> {
         let mut list = get(&["pods", "-n", self.quorum.namespace(), BROKERS])?;
         Ok(serde_json::from_value(list["items"].take())?)
     }
@@ -232,7 +230,7 @@ impl Release {
         self.settle(3)
     }
 
-    fn settle(&self, replicas: usize) -> anyhow::Result<()> {
+    pub(super) fn settle(&self, replicas: usize) -> anyhow::Result<()> {
         for id in 0..replicas {
             wait_ready(self.quorum.namespace(), &format!("kafka-{id}"))?;
         }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
 use std::thread;
 use std::time::Instant;
 
@@ -210,12 +209,7 @@ pub(crate) fn apply_all(ns: &str, objects: &[Value]) -> anyhow::Result<()> {
 
 /// Returns the example with the local image and smaller resources, and the client's manifests.
 pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
-    manifests_of(&checkout())
-}
-
-/// Like [`manifests`], with the example in another copy of the sources.
-pub(super) fn manifests_of(sources: &Path) -> anyhow::Result<Vec<Value>> {
-    let text = fs::read_to_string(sources.join(EXAMPLE))?;
+    let text = fs::read_to_string(checkout().join(EXAMPLE))?;
     let documents = text.split("\n---\n").map(serde_yaml::from_str);
     let objects = documents.collect::<Result<Vec<Value>, _>>();
     let mut objects = objects.map_err(|error| anyhow!("the example is invalid: {error}"))?;
