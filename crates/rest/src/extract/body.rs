@@ -32,8 +32,31 @@ const SMALL_BYTES_MAX: usize = 64 * 1024;
 
 /// Limits how many bodies at a time may grow beyond [`SMALL_BYTES_MAX`].
 static BODY_PERMITS: Semaphore = Semaphore::const_new(32);
+/// The same for plans, so that a client that may only read cannot delay writes.
+static PLAN_BODY_PERMITS: Semaphore = Semaphore::const_new(16);
 /// Only one body at a time may grow beyond [`BODY_BYTES_MAX`].
 static UPLOAD_PERMIT: Semaphore = Semaphore::const_new(1);
+
+/// How large the bodies of a route may be, and how many of them are received at a time.
+#[derive(Clone, Copy)]
+struct BodyLimit {
+    bytes: usize,
+    permits: &'static Semaphore,
+}
+
+impl BodyLimit {
+    const ORDINARY: Self = Self {
+        bytes: BODY_BYTES_MAX,
+        permits: &BODY_PERMITS,
+    };
+
+    fn of_plan(partitions: usize) -> Self {
+        Self {
+            bytes: BODY_BYTES_MAX + partitions * PLAN_BYTES_PER_PARTITION,
+            permits: &PLAN_BODY_PERMITS,
+        }
+    }
+}
 
 /// Two timeouts, so that a slow link can take minutes to send a large body while a dead one is
 /// detected quickly.
@@ -47,7 +70,7 @@ struct Deadlines {
 
 /// Reads the entire body. Content encodings such as gzip are rejected.
 pub(crate) async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
-    read_up_to(BODY_BYTES_MAX, headers, body).await
+    read_up_to(BodyLimit::ORDINARY, headers, body).await
 }
 
 /// Like [`read`], with a higher limit if the route accepts a plan.
@@ -56,14 +79,14 @@ pub(crate) async fn read_for_route(
     parts: &Parts,
     body: Body,
 ) -> Result<Bytes, ApiError> {
-    let mut limit = BODY_BYTES_MAX;
+    let mut limit = BodyLimit::ORDINARY;
     if let Some("/reassignments:plan" | "/move-jobs") = parts.uri.path().strip_prefix(PREFIX) {
-        limit += app.handle.view().image.counts().partitions * PLAN_BYTES_PER_PARTITION;
+        limit = BodyLimit::of_plan(app.handle.view().image.counts().partitions);
     }
     read_up_to(limit, &parts.headers, body).await
 }
 
-async fn read_up_to(limit: usize, headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
+async fn read_up_to(limit: BodyLimit, headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
     let whole = take(limit, headers, body).await?;
     match headers.get(CONTENT_ENCODING) {
         Some(encoding) if !whole.is_empty() && !is_identity(encoding) => {
@@ -84,18 +107,18 @@ fn unsupported_encoding(encoding: &HeaderValue) -> ApiError {
         .with_header("accept-encoding", HeaderValue::from_static("identity"))
 }
 
-async fn take(limit: usize, headers: &HeaderMap, mut body: Body) -> Result<Bytes, ApiError> {
-    if content_length(headers).is_some_and(|length| length > limit as u64) {
+async fn take(limit: BodyLimit, headers: &HeaderMap, mut body: Body) -> Result<Bytes, ApiError> {
+    if content_length(headers).is_some_and(|length| length > limit.bytes as u64) {
         if !headers.contains_key(EXPECT) {
             drain(&mut body).await;
         }
-        return Err(too_large(limit));
+        return Err(too_large(limit.bytes));
     }
     collect_within(limit, DEADLINES, &mut body).await
 }
 
 async fn collect_within(
-    limit: usize,
+    limit: BodyLimit,
     deadlines: Deadlines,
     body: &mut Body,
 ) -> Result<Bytes, ApiError> {
@@ -137,7 +160,7 @@ fn content_length(headers: &HeaderMap) -> Option<u64> {
 
 /// Buffers the body. Most bodies consist of a single frame, which is returned without copying.
 async fn collect(
-    limit: usize,
+    limit: BodyLimit,
     chunk_timeout: Duration,
     body: &mut Body,
 ) -> Result<Bytes, ApiError> {
@@ -145,28 +168,29 @@ async fn collect(
         return Ok(Bytes::new());
     };
     let Some(second) = next(chunk_timeout, body).await? else {
-        return within_limit(limit, first, body).await;
+        return within_limit(limit.bytes, first, body).await;
     };
     let mut whole = BytesMut::from(first);
     whole.extend_from_slice(&second);
     let mut body_permit = None;
     let mut upload_permit = None;
-    while whole.len() <= limit {
-        // With a `Content-Length`, a body waits before it takes memory, and is allocated once.
-        let announced = usize::try_from(body.size_hint().lower()).map_or(limit, |it| it.min(limit));
-        let expected = whole.len() + announced;
-        if expected > BODY_BYTES_MAX && upload_permit.is_none() {
-            upload_permit = UPLOAD_PERMIT.acquire().await.ok();
-        } else if expected > SMALL_BYTES_MAX && upload_permit.is_none() && body_permit.is_none() {
-            body_permit = BODY_PERMITS.acquire().await.ok();
+    while whole.len() <= limit.bytes {
+        // Only received bytes count, or a client could take a permit by announcing a length.
+        if whole.len() > SMALL_BYTES_MAX && body_permit.is_none() {
+            body_permit = limit.permits.acquire().await.ok();
         }
-        whole.reserve(announced);
+        if whole.len() > BODY_BYTES_MAX && upload_permit.is_none() {
+            upload_permit = UPLOAD_PERMIT.acquire().await.ok();
+            // Growing by doubling would need up to three times the body's size.
+            let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
+            whole.reserve(announced.min(limit.bytes));
+        }
         match next(chunk_timeout, body).await? {
             Some(data) => whole.extend_from_slice(&data),
             None => break,
         }
     }
-    within_limit(limit, whole.freeze(), body).await
+    within_limit(limit.bytes, whole.freeze(), body).await
 }
 
 async fn within_limit(limit: usize, whole: Bytes, body: &mut Body) -> Result<Bytes, ApiError> {
@@ -222,7 +246,9 @@ fn too_large(limit: usize) -> ApiError {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
     use futures::stream::{self, StreamExt};
+    use tokio::task::unconstrained;
     use tokio::time::sleep;
 
     use super::*;
@@ -238,7 +264,7 @@ mod tests {
             Ok::<_, std::io::Error>(Bytes::from_static(b"part"))
         });
         let mut slow = Body::from_stream(parts.boxed());
-        let whole = collect_within(BODY_BYTES_MAX, deadlines, &mut slow)
+        let whole = collect_within(BodyLimit::ORDINARY, deadlines, &mut slow)
             .await
             .unwrap();
         assert_eq!(
@@ -249,10 +275,30 @@ mod tests {
 
         let silence = stream::pending::<Result<Bytes, std::io::Error>>();
         let mut dead = Body::from_stream(silence);
-        let error = collect_within(BODY_BYTES_MAX, deadlines, &mut dead)
+        let error = collect_within(BodyLimit::ORDINARY, deadlines, &mut dead)
             .await
             .unwrap_err();
         assert_eq!(error.code(), "REQUEST_TIMEOUT");
+    }
+
+    /// Returns a body that is large enough to need a permit, and may then stall.
+    fn medium_body(stalls: bool) -> Body {
+        let part = || Ok::<_, std::io::Error>(Bytes::from(vec![b' '; SMALL_BYTES_MAX]));
+        let rest = stream::pending().take(usize::from(stalls));
+        Body::from_stream(stream::iter([part(), part()]).chain(rest))
+    }
+
+    #[tokio::test]
+    async fn stalled_plans_do_not_delay_a_write() {
+        let receive = async |limit, mut body| collect(limit, DEADLINES.whole, &mut body).await;
+        let plans = (0..64).map(|_| Box::pin(receive(BodyLimit::of_plan(0), medium_body(true))));
+        let mut plans: Vec<_> = plans.collect();
+        for plan in &mut plans {
+            assert!(unconstrained(plan).now_or_never().is_none());
+        }
+        assert_eq!(PLAN_BODY_PERMITS.available_permits(), 0);
+        let write = unconstrained(receive(BodyLimit::ORDINARY, medium_body(false)));
+        assert!(write.now_or_never().is_some_and(|body| body.is_ok()));
     }
 
     #[tokio::test]
@@ -266,7 +312,7 @@ mod tests {
             Ok::<_, std::io::Error>(Bytes::from_static(b"."))
         });
         let mut body = Body::from_stream(drops.boxed());
-        let error = collect_within(BODY_BYTES_MAX, deadlines, &mut body)
+        let error = collect_within(BodyLimit::ORDINARY, deadlines, &mut body)
             .await
             .unwrap_err();
         assert_eq!(error.code(), "REQUEST_TIMEOUT");
