@@ -1,6 +1,6 @@
 //! Tests the listings, units in values, and creating and deleting topics.
 
-use dmq_harness::local::{Quorum, QuorumOptions};
+use dmq_harness::local::{Quorum, QuorumOptions, wait_until};
 use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
 
@@ -214,14 +214,32 @@ async fn first_topic_is_created_by_following_the_errors_advice() -> anyhow::Resu
         has(&printed, &["INVALID_REPLICA", fake]);
         assert!(!printed.contains("lower"), "{printed}");
     }
-    // The second run takes over the registrations of the first.
-    for name in ["a", "b"] {
-        let mut brokers = start_until(&shell, name, fake, "Running fake brokers").await?;
-        shell.out("dmqctl brokers wait --caught-up 103 --max-wait 2m")?;
-        shell.out(&format!("dmqctl topics create {name}"))?;
-        brokers.check()?;
-        brokers.kill()?;
-    }
+    let caught_up = "dmqctl brokers wait --caught-up 103 --max-wait 2m";
+    let mut first = start_until(&shell, "first", fake, "Running fake brokers").await?;
+    shell.out(caught_up)?;
+    shell.out("dmqctl topics create a")?;
+    first.kill()?;
+    let rest = quorum.rest(1)?;
+    let brokers_and_isrs = async || {
+        let health = rest.get("/broker-health").await?.json;
+        anyhow::Ok(json!([
+            health["onlineBrokers"],
+            health["underReplicatedPartitions"]
+        ]))
+    };
+    wait_until("the brokers are fenced", async || {
+        Ok((brokers_and_isrs().await?[0] == 0).then_some(()))
+    })
+    .await?;
+    let printed = shell.exits(1, "dmqctl topics create b")?;
+    assert!(!printed.contains("lower"), "{printed}");
+
+    let _second = start_until(&shell, "second", fake, "Running fake brokers").await?;
+    wait_until("the brokers rejoin the ISR", async || {
+        Ok((brokers_and_isrs().await? == json!([3, 0])).then_some(()))
+    })
+    .await?;
+    shell.out(caught_up)?;
     let printed = shell.exits(1, "dmqctl topics create c -r 4")?;
     has(&printed, &["lower --replication-factor"]);
     assert!(!printed.contains(fake), "{printed}");

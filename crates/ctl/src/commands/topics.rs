@@ -165,9 +165,10 @@ async fn create(mut connection: Connection, args: Create, format: Format) -> any
         Err(error) if args.if_not_exists && is(&error, "TOPIC_ALREADY_EXISTS") => {
             (get(&connection, &name).await?, "exists already")
         }
-        // The node explains how to get a broker, and no lower replication factor would help.
+        // No lower replication factor would help.
         Err(error)
-            if is(&error, "INVALID_REPLICATION_FACTOR") && has_no_brokers(&connection).await =>
+            if is(&error, "INVALID_REPLICATION_FACTOR")
+                && no_broker_is_online(&connection).await =>
         {
             anyhow::bail!("{error}");
         }
@@ -186,9 +187,11 @@ async fn create(mut connection: Connection, args: Create, format: Format) -> any
     format.one(&topic, &name, || line(&format!("topic {name} {done}")))
 }
 
-async fn has_no_brokers(connection: &Connection) -> bool {
+async fn no_broker_is_online(connection: &Connection) -> bool {
     let read = connection.read_at::<Vec<BrokerResponse>>("/brokers", Freshness::Latest);
-    Box::pin(read).await.is_ok_and(|brokers| brokers.is_empty())
+    Box::pin(read)
+        .await
+        .is_ok_and(|brokers| brokers.iter().all(|it| it.fenced))
 }
 
 /// Returns the number of partitions and the replication factor that Kafka's clients get by default.

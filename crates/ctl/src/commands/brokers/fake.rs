@@ -1,10 +1,13 @@
-//! `brokers fake`: runs brokers that only send heartbeats, which is enough to create topics.
+//! `brokers fake`: runs brokers that store nothing, which is enough to create topics.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use dmq_api::rest::brokers::{BrokerResponse, HeartbeatRequest, RegisterBrokerRequest};
+use dmq_api::rest::health::PartitionStatusList;
 use dmq_api::rest::kafka::KafkaStatusResponse;
+use dmq_api::rest::topics::UpdatePartitionRequest;
 
 use crate::connect::{Connection, Freshness};
 use crate::output::{joined, print_stderr, suppress_notice};
@@ -19,9 +22,9 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// Runs until the process is interrupted, or a heartbeat fails despite the client's retries.
 pub(super) async fn run(connection: &Connection) -> anyhow::Result<()> {
     check_unused(connection).await?;
-    let mut heartbeats = Vec::new();
+    let mut epochs = BTreeMap::new();
     for id in IDS {
-        // Without an incarnation ID, another run is not a restart, so the replicas stay in sync.
+        // Without an incarnation ID, this run takes over the sessions of an earlier one.
         let request = RegisterBrokerRequest {
             id: Some(id),
             host: Some(HOST.to_owned()),
@@ -30,11 +33,7 @@ pub(super) async fn run(connection: &Connection) -> anyhow::Result<()> {
         };
         let registered = connection.client.register_broker(&request).await;
         let broker = registered.with_context(|| format!("failed to register broker {id}"))?;
-        let heartbeat = HeartbeatRequest {
-            broker_epoch: Some(broker.body.broker_epoch),
-            ..HeartbeatRequest::default()
-        };
-        heartbeats.push((id, heartbeat));
+        epochs.insert(id, broker.body.broker_epoch);
     }
     suppress_notice();
     print_stderr(&format!(
@@ -43,12 +42,46 @@ pub(super) async fn run(connection: &Connection) -> anyhow::Result<()> {
         joined(IDS)
     ));
     loop {
-        for (id, heartbeat) in &heartbeats {
-            let sent = connection.client.heartbeat(*id, heartbeat).await;
+        for (&id, &epoch) in &epochs {
+            let heartbeat = HeartbeatRequest {
+                broker_epoch: Some(epoch),
+                ..HeartbeatRequest::default()
+            };
+            let sent = connection.client.heartbeat(id, &heartbeat).await;
             sent.with_context(|| format!("the heartbeat of fake broker {id} failed"))?;
         }
+        expand_isrs(connection, &epochs).await?;
         tokio::time::sleep(HEARTBEAT_INTERVAL).await;
     }
+}
+
+/// Reports every replica as in sync, as its leader would. Brokers leave the ISRs when they are
+/// fenced between two runs. A small page keeps the heartbeats on time.
+async fn expand_isrs(connection: &Connection, epochs: &BTreeMap<u32, u64>) -> anyhow::Result<()> {
+    let path = "/partitions?underReplicated=true&limit=50";
+    let page: PartitionStatusList = connection.read_at(path, Freshness::Latest).await?;
+    for status in page.partitions {
+        let partition = status.row.partition;
+        let Some((&leader, &epoch)) = partition.leader_id.and_then(|id| epochs.get_key_value(&id))
+        else {
+            continue;
+        };
+        let request = UpdatePartitionRequest {
+            broker_id: Some(leader),
+            broker_epoch: Some(epoch),
+            leader_epoch: Some(partition.leader_epoch),
+            partition_epoch: Some(partition.partition_epoch),
+            isr: Some(partition.replicas),
+            ..UpdatePartitionRequest::default()
+        };
+        let topic = &status.row.topic_name;
+        let update = connection
+            .client
+            .update_partition(topic, partition.partition_id, &request);
+        // If the partition has changed meanwhile, the next round retries.
+        drop(update.await);
+    }
+    Ok(())
 }
 
 /// Keeps fake brokers out of a real cluster, whose new partitions would be placed on them.
