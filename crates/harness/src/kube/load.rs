@@ -128,6 +128,8 @@ spec:
     image: ghcr.io/dmq-io/dmq-load:0.5.0
     imagePullPolicy: IfNotPresent
     args: [--node, {node}, --clients, '4', --pause-ms, '20']
+    # Without a request, the members starve it on a busy Kubernetes node.
+    resources: {{requests: {{cpu: 100m}}}}
     securityContext: {{runAsNonRoot: true, allowPrivilegeEscalation: false}}
 "
     )

@@ -59,7 +59,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "IMAGE")]
     pub(crate) node_image: Option<String>,
     /// Number of Kubernetes clusters to spread the tests across. Each needs one core and 2 GiB of
-    /// memory. Defaults to 2, or 1 with `kind` or for selected tests.
+    /// memory. Defaults to 2, or 1 with `kind`, in the short form or for selected tests.
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=8))]
     pub(crate) clusters: Option<u8>,
 }

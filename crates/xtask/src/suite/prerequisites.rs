@@ -42,7 +42,8 @@ impl<'a> Prerequisites<'a> {
         let is_wanted = |need| suites.iter().any(|suite| suite.wants(need, options));
         let provider = Provider::or_default(options.provider);
         let usual = match provider {
-            Provider::Local if options.tests.is_empty() => LOCAL_CLUSTERS,
+            // The short form leaves the CPUs to the demo, which has its own cluster.
+            Provider::Local if options.tests.is_empty() && !options.is_short() => LOCAL_CLUSTERS,
             Provider::Local | Provider::Kind => 1,
         };
         Self {
