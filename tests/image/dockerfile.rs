@@ -1,8 +1,9 @@
 //! Checks that the Dockerfile and `cargo xtask images` produce the same images, which contain only
 //! static binaries and run as an unprivileged user.
+//!
+//! The Dockerfile runs the real Cargo, but on a miniature workspace, since ours compiles for an hour.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -14,16 +15,25 @@ use serde_json::{Value, json};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const NAMES: [&str; 2] = ["dmq-metadata", "dmq-operator"];
 
-/// A stub for cargo, since the real Rust image needs registry access. The production binaries are
-/// already in place, and the long form of this suite builds them for real.
-const CARGO: &str = r#"#!/bin/sh
-[ "$*" = build-production ] && exit
-[ "$*" = build-quick ] || exit 1
-for name in dmq-metadata dmq-operator dmqctl; do printf quick > target/host/quick/$name; done
+/// The directory and binary of each package that the Dockerfile builds.
+const PACKAGES: [(&str, &str); 3] = [
+    ("node", "dmq-metadata"),
+    ("operator", "dmq-operator"),
+    ("ctl", "dmqctl"),
+];
+
+const WORKSPACE: &str = r#"
+workspace = { resolver = "3", members = ["crates/*"], exclude = [".cargo"] }
+profile.production.inherits = "release"
+profile.quick.inherits = "dev"
 "#;
 
-/// Copies the host's shell and its libraries into the working directory.
-const COPY_SHELL: &str = "cp --dereference --parents /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') .";
+/// Gives the miniature's only dependency a stamp that changes whenever it is compiled.
+const STAMP_SCRIPT: &str = r#"fn main() {
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_nanos();
+    println!("cargo::rustc-env=STAMP={now}");
+    println!("cargo::rerun-if-changed=build.rs");
+}"#;
 
 fn reference(name: &str) -> String {
     format!("ghcr.io/dmq-io/{name}:{VERSION}")
@@ -50,90 +60,138 @@ fn run(command: &mut Command) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Imports `rust:stub-bookworm`, which contains [`CARGO`] and the binaries that cargo would build.
-fn import_compiler_image(docker: &Docker, scratch: &Path) -> anyhow::Result<()> {
-    let root = scratch.join("root");
-    let built = root.join("source/target/host/production");
-    fs::create_dir_all(&built)?;
-    fs::create_dir(built.with_file_name("quick"))?;
-    fs::create_dir(root.join("bin"))?;
-    for name in NAMES {
-        for (file, binary) in Archive::of(&reference(name))?.contents()? {
-            fs::write(built.join(&file), binary.contents.unwrap_or_default())?;
-            fs::set_permissions(built.join(&file), fs::Permissions::from_mode(0o755))?;
-        }
+fn write(root: &Path, path: &str, contents: &str) -> anyhow::Result<()> {
+    let path = root.join(path);
+    fs::create_dir_all(path.with_file_name(""))?;
+    Ok(fs::write(path, contents)?)
+}
+
+/// Writes a workspace with our Dockerfile, Cargo aliases and package names.
+fn write_miniature(root: &Path) -> anyhow::Result<()> {
+    for file in ["Dockerfile", ".dockerignore", ".cargo/config.toml"] {
+        write(root, file, &fs::read_to_string(checkout().join(file))?)?;
     }
-    fs::write(root.join("bin/cargo"), CARGO)?;
-    fs::set_permissions(root.join("bin/cargo"), fs::Permissions::from_mode(0o755))?;
-    run(Command::new("sh")
-        .args(["-c", COPY_SHELL])
-        .current_dir(&root))?;
-    let tar = ["-cf", "root.tar", "-C", "root", "."];
-    run(Command::new("tar").args(tar).current_dir(scratch))?;
-    let archive = scratch.join("root.tar").display().to_string();
-    docker
-        .run(&["import", &archive, "rust:stub-bookworm"])
-        .map(drop)
+    for (path, contents) in [
+        ("Cargo.toml", WORKSPACE),
+        ("manifests/empty", ""),
+        ("tests/empty", ""),
+        (".cargo/stamp/Cargo.toml", r#"package.name = "stamp""#),
+        (".cargo/stamp/build.rs", STAMP_SCRIPT),
+        (
+            ".cargo/stamp/src/lib.rs",
+            r#"pub const STAMP: &str = env!("STAMP");"#,
+        ),
+    ] {
+        write(root, path, contents)?;
+    }
+    for (directory, binary) in PACKAGES {
+        let manifest = format!(
+            r#"package = {{ name = "dmq-{directory}", edition = "2024" }}
+               bin = [{{ name = "{binary}", path = "src/main.rs" }}]
+               features.jemalloc = []
+               dependencies.stamp.path = "../../.cargo/stamp""#
+        );
+        write(root, &format!("crates/{directory}/Cargo.toml"), &manifest)?;
+    }
+    write_sources(root, "original")?;
+    run(Command::new(env!("CARGO"))
+        .args(["generate-lockfile", "--offline"])
+        .current_dir(root))
 }
 
-/// Builds the Dockerfile target `name` from this checkout and reads the resulting image.
-fn build(docker: &Docker, name: &str, flags: &[&str], scratch: &Path) -> anyhow::Result<Archive> {
-    let (tag, context) = (
-        format!("built/{name}:test"),
-        checkout().display().to_string(),
-    );
-    let options = [
-        "--network=none",
-        "--build-arg=RUST=stub",
-        "--target",
-        name,
-        "--tag",
-        &tag,
-    ];
-    docker.run(&[&["build"], &options[..], flags, &[&context]].concat())?;
-    let saved = scratch.join(format!("{name}.tar"));
-    docker.run(&["save", "--output", &saved.display().to_string(), &tag])?;
-    Archive::read(&saved)
-}
-
-#[tokio::test]
-#[ignore = "needs container images: cargo xtask test image"]
-async fn dockerfile_builds_the_tested_images_with_and_without_buildkit() -> anyhow::Result<()> {
-    let mut docker = Docker::start().await?;
-    let scratch = tempfile::tempdir()?;
-    import_compiler_image(&docker, scratch.path())?;
-    for buildkit in [true, false] {
-        docker.buildkit = buildkit;
-        for name in NAMES {
-            let built = build(&docker, name, &[], scratch.path())?;
-            let tested = Archive::of(&reference(name))?;
-            let case = format!("{name}, BuildKit: {buildkit}");
-            assert_eq!(built.contents()?, tested.contents()?, "{case}");
-            assert_eq!(
-                relevant_config(&built.run()?),
-                relevant_config(&tested.run()?),
-                "{case}"
-            );
-            let flags = ["--build-arg=PROFILE=quick"];
-            let quick = build(&docker, name, &flags, scratch.path())?.contents()?;
-            assert!(quick.keys().eq(tested.contents()?.keys()), "{case}");
-            for (file, binary) in quick {
-                let is_quick = binary.contents.unwrap_or_default() == b"quick";
-                assert!(is_quick, "{case}: {file}");
-            }
-        }
+/// Makes each binary print its name, `revision`, whether it is a debug build, and the stamp.
+fn write_sources(root: &Path, revision: &str) -> anyhow::Result<()> {
+    for (directory, binary) in PACKAGES {
+        let main = format!(
+            r#"fn main() {{
+                print!("{binary} {revision} {{}} {{}}", cfg!(debug_assertions), stamp::STAMP);
+            }}"#
+        );
+        write(root, &format!("crates/{directory}/src/main.rs"), &main)?;
+        // A new module must not invalidate the cache either.
+        write(
+            root,
+            &format!("crates/{directory}/src/{revision}/mod.rs"),
+            "",
+        )?;
     }
     Ok(())
 }
 
-#[test]
-#[ignore = "checks what the stub replaces: cargo xtask test image"]
-fn cargo_accepts_the_aliases_of_the_dockerfile() -> anyhow::Result<()> {
-    for alias in ["build-production", "build-quick"] {
-        run(Command::new(env!("CARGO"))
-            .args([alias, "--help"])
-            .current_dir(checkout()))?;
+/// Builds a target of the Dockerfile, and tags it with its name.
+fn build(docker: &Docker, context: &Path, target: &str, flags: &[&str]) -> anyhow::Result<()> {
+    let context = context.display().to_string();
+    let mut arguments = vec!["build", "--network=none", "--build-arg=RUST=host"];
+    arguments.extend(flags);
+    arguments.extend(["--target", target, "--tag", target, &context]);
+    docker.run(&arguments).map(drop)
+}
+
+fn run_container(docker: &Docker, image_and_arguments: &[&str]) -> anyhow::Result<String> {
+    docker.run(&[&["run", "--rm", "--network=none"], image_and_arguments].concat())
+}
+
+fn compare_with_tested_image(docker: &Docker, name: &str) -> anyhow::Result<()> {
+    let saved = tempfile::NamedTempFile::new()?;
+    docker.run(&["save", "--output", &saved.path().to_string_lossy(), name])?;
+    let describe = |image: Archive| {
+        let mut files = image.contents()?;
+        for file in files.values_mut() {
+            file.contents = None;
+        }
+        anyhow::Ok((files, relevant_config(&image.run()?)))
+    };
+    assert_eq!(
+        describe(Archive::read(saved.path())?)?,
+        describe(Archive::of(&reference(name))?)?
+    );
+    Ok(())
+}
+
+fn check_miniature(docker: &Docker) -> anyhow::Result<()> {
+    let context = tempfile::tempdir()?;
+    write_miniature(context.path())?;
+    let build_and_run = |name, flags: &[&str]| {
+        build(docker, context.path(), name, flags)?;
+        compare_with_tested_image(docker, name)?;
+        run_container(docker, &[name])
+    };
+    for name in NAMES {
+        let production = build_and_run(name, &[])?;
+        assert!(
+            production.starts_with(&format!("{name} original false")),
+            "{production}"
+        );
+        let quick = build_and_run(name, &["--build-arg=PROFILE=quick"])?;
+        assert!(
+            quick.starts_with(&format!("{name} original true")),
+            "{quick}"
+        );
     }
+    let before = build_and_run("dmq-metadata", &[])?;
+    write_sources(context.path(), "edited")?;
+    let after = build_and_run("dmq-metadata", &[])?;
+    assert_eq!(after, before.replace("original", "edited"));
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs container images: cargo xtask test image"]
+async fn dockerfile_builds_the_tested_images_and_caches_the_dependencies() -> anyhow::Result<()> {
+    let mut docker = Docker::start().await?;
+    let base = path_of("docker.io/library/rust:host-bookworm")?;
+    docker.run(&["load", "--input", &base.to_string_lossy()])?;
+    for buildkit in [true, false] {
+        docker.buildkit = buildkit;
+        check_miniature(&docker)?;
+    }
+    // To Cargo, the skeleton of our own workspace must have all of its packages and targets.
+    build(&docker, &checkout(), "skeleton", &[])?;
+    let list = ["metadata", "--no-deps", "--format-version=1"];
+    let skeleton = run_container(&docker, &[&["skeleton", "cargo"], &list[..]].concat())?;
+    let ours = Command::new(env!("CARGO")).args(list).output()?.stdout;
+    let targets = |metadata: &str| metadata.matches("src_path").count();
+    assert_eq!(targets(&skeleton), targets(&String::from_utf8(ours)?));
     Ok(())
 }
 
