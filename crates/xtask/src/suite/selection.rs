@@ -191,7 +191,7 @@ mod tests {
         let suite = chosen(&options("e2e", "")).unwrap()[0];
         let filters = suite.short.as_ref().unwrap().arguments;
         for module in filters.iter().chain(suite.longest) {
-            let file = format!("tests/e2e/{}.rs", module.trim_end_matches("::"));
+            let file = format!("tests/e2e/{}.rs", module.split("::").next().unwrap());
             assert!(crate::workspace::root().join(file).is_file(), "{module}");
         }
     }
