@@ -202,15 +202,18 @@ impl Fleet {
         if !self.read().await? {
             pending.push("failed to fetch changes".to_owned());
         }
+        // One after the other, the reports could outlast the session timeout, which undoes them.
+        let mut reports = tokio::task::JoinSet::new();
         for (leader, partitions) in self.reports() {
             let epoch = self.brokers[&leader].epoch;
             let body = json!({"brokerId": leader, "brokerEpoch": epoch, "partitions": partitions});
             pending.push(body.to_string());
-            let path = "/partitions:alter?ack=applied";
-            if let Some(response) = self.nodes.post(path, &body).await {
-                let results = response.success()?.body::<BatchResponse>()?.results;
-                pending.extend(results.into_iter().filter_map(|r| Some(r.error?.detail)));
-            }
+            let mut nodes = self.nodes.clone();
+            reports.spawn(async move { nodes.post("/partitions:alter?ack=applied", &body).await });
+        }
+        for response in reports.join_all().await.into_iter().flatten() {
+            let results = response.success()?.body::<BatchResponse>()?.results;
+            pending.extend(results.into_iter().filter_map(|r| Some(r.error?.detail)));
         }
         let brokers = self.brokers.iter();
         let unsettled = brokers.filter(|(id, broker)| !broker.is_settled(**id, &self.mirror));
