@@ -26,8 +26,8 @@ pub(crate) async fn run(options: ElectionsOptions) -> anyhow::Result<()> {
         "{partitions} leaderless partitions on {BROKERS} fake brokers, replication factor 3.\n\n\
          | comparison | first registration to last election |\n|---|--:|"
     ));
-    let off = dmq::options(dmq::LONG_SESSION).with_kafka();
-    let on = off.clone().with("kafka.sizes.listener", "PLAINTEXT");
+    let on = dmq::options(dmq::LONG_SESSION).with_kafka();
+    let off = on.clone().with("kafka.brokers.connect", "false");
     for (name, quorum, outcome) in [
         ("off", off, "did not compare logs"),
         ("on", on, "chose the longest log of all replicas"),

@@ -1,16 +1,15 @@
 //! `bench kafka` runs the same brokers on three KRaft controllers and on three DMQ nodes.
 //!
-//! [`real`] and [`sick`] measure with Kafka's own brokers, and [`simulated`] at sizes that those
-//! cannot reach on one machine. The two quorums never run at the same time.
+//! [`faults`] and [`real`] measure with Kafka's own brokers, and [`simulated`] at sizes that those
+//! cannot reach on one machine. Only [`faults`] runs both sides at the same time.
 
 mod connection;
 mod controllers;
+mod faults;
 mod hosts;
 mod observer;
-mod producer;
 mod real;
 mod report;
-mod sick;
 mod simulated;
 mod supervised;
 
@@ -26,15 +25,7 @@ use self::report::{Measurement, Metric, Report};
 use crate::process::say;
 use crate::{apt, disk};
 
-const REAL: [Metric; 7] = [
-    Metric::Create,
-    Metric::Stall,
-    Metric::Shutdown,
-    Metric::Crash,
-    Metric::DoubleCrash,
-    Metric::Vanish,
-    Metric::Rolling,
-];
+const REAL: [Metric; 3] = [Metric::Create, Metric::Stall, Metric::Shutdown];
 const SIMULATED: [Metric; 5] = [
     Metric::CatchUp,
     Metric::IdleMemory,
@@ -43,47 +34,46 @@ const SIMULATED: [Metric; 5] = [
     Metric::Start,
 ];
 
-pub(crate) async fn run(mut options: KafkaOptions) -> anyhow::Result<()> {
+pub(crate) async fn run(options: KafkaOptions) -> anyhow::Result<()> {
     let kafka = Distribution::new(dmq_testenv::kafka::install(dmq_testenv::kafka::NEWEST)?);
     let Some(run_dir) = namespaces::inside() else {
         apt::provide(&[("ip", "iproute2"), ("nft", "nftables"), ("socat", "socat")])?;
+        if options.rows.contains(&KafkaRow::Faults) {
+            faults::install_clients()?;
+        }
         ensure!(namespaces::run_inside()?.success(), "the benchmark failed");
         return Ok(());
     };
-    if options.delay_ms > 0 && options.rows.contains(&KafkaRow::Rolling) {
-        let skipped = "skipping `rolling`, which times out with --delay-ms";
-        options.rows.retain(|row| *row != KafkaRow::Rolling);
-        ensure!(!options.rows.is_empty(), skipped);
-        say(skipped);
-    }
-    let hosts = Hosts::new(&run_dir, options.delay_ms.into())?;
+    let clusters = options.clusters * u32::try_from(options.sides.len())?;
+    let all_hosts = Hosts::build(&run_dir, clusters, options.delay_ms.into())?;
+    let hosts = all_hosts.first().context("no side is selected")?;
     let directory = disk::directory(options.dir.as_deref())?;
+    let mut has_failures = false;
+    if options.rows.contains(&KafkaRow::Faults) {
+        let table = faults::run(&kafka, &all_hosts, directory.path(), &options)?;
+        say(&format!("\n{}", table.markdown()));
+        has_failures = table.has_failures();
+    }
     let mut report = Report::new(&options);
     let is_selected = |metric: &Metric| options.rows.contains(&metric.row());
     if REAL.iter().any(is_selected) {
         for &side in &options.sides {
             let dir = directory.path().join(format!("real-{side:?}"));
-            let ran = real::run(&kafka, &hosts, side, &dir, &options, &mut report).await;
+            let ran = real::run(&kafka, hosts, side, &dir, &options, &mut report).await;
             report.finish(side, &REAL, ran);
-        }
-    }
-    let sick_metrics = sick::metrics();
-    if sick_metrics.iter().any(is_selected) {
-        for &side in &options.sides {
-            let dir = directory.path().join(format!("sick-{side:?}"));
-            let ran = sick::run(&kafka, &hosts, side, &dir, &options, &mut report).await;
-            report.finish(side, &sick_metrics, ran);
         }
     }
     if SIMULATED.iter().any(is_selected) {
         for &side in &options.sides {
             let dir = directory.path().join(format!("simulated-{side:?}"));
-            let ran = simulated::run(&kafka, &hosts, side, &dir, &options, &mut report).await;
+            let ran = simulated::run(&kafka, hosts, side, &dir, &options, &mut report).await;
             report.finish(side, &SIMULATED, ran);
         }
     }
-    say(&format!("\n{}", report.table()));
-    if report.has_failures() {
+    if options.rows != [KafkaRow::Faults] {
+        say(&format!("\n{}", report.table()));
+    }
+    if has_failures || report.has_failures() {
         let logs = directory.keep();
         bail!(
             "some measurements failed; the servers' logs are in {}",
@@ -93,21 +83,12 @@ pub(crate) async fn run(mut options: KafkaOptions) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the median of the trials that [`repeat`] runs.
+/// Repeats a trial until there are enough, or the row's time is up, and returns the median. The
+/// trial gets its number, counted from 0.
 async fn trials(
     options: &KafkaOptions,
-    trial: impl AsyncFnMut(u16) -> anyhow::Result<Duration>,
+    mut trial: impl AsyncFnMut(u16) -> anyhow::Result<Duration>,
 ) -> anyhow::Result<Measurement> {
-    let times = repeat(options, trial).await?;
-    Measurement::median(times.iter().map(Duration::as_secs_f64).collect()).context("no trial ran")
-}
-
-/// Repeats a trial until there are enough, or the row's time is up. The trial gets its number,
-/// counted from 0.
-async fn repeat<T>(
-    options: &KafkaOptions,
-    mut trial: impl AsyncFnMut(u16) -> anyhow::Result<T>,
-) -> anyhow::Result<Vec<T>> {
     let deadline = Instant::now() + Duration::from_secs(options.seconds);
     let mut results = Vec::new();
     for number in 0..options.trials {
@@ -117,5 +98,5 @@ async fn repeat<T>(
             break;
         }
     }
-    Ok(results)
+    Measurement::median(results.iter().map(Duration::as_secs_f64).collect()).context("no trial ran")
 }

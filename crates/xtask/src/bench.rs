@@ -1,13 +1,18 @@
 //! Options for `cargo xtask bench`. The benchmarks themselves are in `dmq-bench`, because the load
 //! generators have many dependencies that no other command needs.
 
+mod kafka_fault;
+
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use clap::builder::ArgPredicate;
 use clap::{Args, Subcommand, ValueEnum};
 
 use dmq_testenv::workspace::{SERVER_BINARY, build_static};
+
+pub use self::kafka_fault::KafkaFault;
 
 /// Cargo features enabled in the production server.
 pub const SERVER_FEATURES: &str = "--features=dmq-node/jemalloc";
@@ -51,7 +56,7 @@ pub enum Command {
     Readers(ReadersOptions),
     /// Compare with three KRaft controllers, using the same Apache Kafka brokers on both.
     ///
-    /// Needs root, and takes about 25 minutes on two cores with the default options.
+    /// Needs root, and takes about an hour on two cores with the default options.
     Kafka(KafkaOptions),
     /// Measure the time and peak memory of `kafka import` and `kafka rebuild`.
     Import(ImportOptions),
@@ -248,19 +253,26 @@ pub struct JobsOptions {
 #[derive(Debug, Args)]
 pub struct KafkaOptions {
     /// Comma-separated rows to measure.
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = KafkaRow::ALL)]
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = KafkaRow::ALL,
+        default_value_if("faults", ArgPredicate::IsPresent, "faults"))]
     pub rows: Vec<KafkaRow>,
+    /// Run only these comma-separated faults, and no other rows unless `--rows` names them.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    pub faults: Vec<KafkaFault>,
+    /// Number of clusters on each side that share the faults. All run at the same time.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=8))]
+    pub clusters: u32,
     /// Controllers to measure, in this order.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = KafkaSide::ALL)]
     pub sides: Vec<KafkaSide>,
-    /// Maximum number of trials for each row but `memory` and `create`.
+    /// Maximum number of trials for each row but `faults`, `memory` and `create`.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=100))]
     pub trials: u16,
     /// Start no further trial once a row has run for this many seconds on one side.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub seconds: u64,
-    /// How long the fault lasts in `cut-off`, `hung-disk` and `lost-host`, in seconds.
-    #[arg(long, default_value_t = 45, value_parser = clap::value_parser!(u64).range(10..=3_600))]
+    /// How long a broker stays cut off or its disk hangs, in seconds.
+    #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u64).range(15..=3_600))]
     pub fault_seconds: u64,
     /// Number of timed requests for `create`.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=10_000))]
@@ -285,20 +297,8 @@ pub struct KafkaOptions {
 /// A measurement in the comparison with KRaft.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum KafkaRow {
-    /// How long writes stall after a broker is killed.
-    Crash,
-    /// How long writes stall after a broker and the controller are killed together.
-    DoubleCrash,
-    /// How long writes stall after the controller's host vanishes and a broker is killed.
-    Vanish,
-    /// How long writes stall, and how many fail, during a rolling restart of the brokers.
-    Rolling,
-    /// How long writes stall, and how many fail, while a broker cannot reach the other brokers.
-    CutOff,
-    /// How long writes stall, and how many fail, while a broker's disk hangs.
-    HungDisk,
-    /// How long writes stall, and how many fail, after a broker's host vanishes.
-    LostHost,
+    /// What each kind of client sees during each of `--faults`.
+    Faults,
     /// Time until a new broker has loaded the metadata and serves clients.
     CatchUp,
     /// Memory of an idle controller, without and with partitions.
@@ -316,14 +316,8 @@ pub enum KafkaRow {
 }
 
 impl KafkaRow {
-    const ALL: [Self; 14] = [
-        Self::Crash,
-        Self::DoubleCrash,
-        Self::Vanish,
-        Self::Rolling,
-        Self::CutOff,
-        Self::HungDisk,
-        Self::LostHost,
+    const ALL: [Self; 8] = [
+        Self::Faults,
         Self::CatchUp,
         Self::Memory,
         Self::Stall,

@@ -7,7 +7,11 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
-use kafka_protocol::messages::{CreateTopicsRequest, RequestHeader, ResponseHeader, TopicName};
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::{
+    CreateTopicsRequest, MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader,
+    TopicName,
+};
 use kafka_protocol::protocol::{Decodable, Encodable as _, HeaderVersion, Request, StrBytes};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -104,4 +108,16 @@ pub(super) async fn create_once(
     request: &CreateTopicsRequest,
 ) -> anyhow::Result<()> {
     Connection::open(address).await?.create(request).await
+}
+
+/// Returns a broker's view of one topic, or of all.
+pub(super) async fn metadata(
+    address: SocketAddr,
+    topic: Option<&str>,
+) -> anyhow::Result<MetadataResponse> {
+    let named = |name| vec![MetadataRequestTopic::default().with_name(Some(topic_name(name)))];
+    let request = MetadataRequest::default()
+        .with_topics(topic.map(named))
+        .with_allow_auto_topic_creation(false);
+    Connection::open(address).await?.send(&request, 12).await
 }

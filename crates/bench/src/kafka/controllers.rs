@@ -10,6 +10,7 @@ use dmq_harness::kafka::Distribution;
 use dmq_harness::local::{Placement, Rest};
 use dmq_xtask::bench::KafkaSide;
 use kafka_protocol::messages::DescribeClusterRequest;
+use serde_json::json;
 
 use super::CLUSTER_ID;
 use super::connection::{Connection, check};
@@ -41,14 +42,16 @@ const STOCK_FLAGS: [&str; 8] = [
     "-Dorg.slf4j.simpleLogger.showDateTime=true",
 ];
 
+const BALANCE_INTERVAL: &str = "leader.imbalance.check.interval.seconds";
+
 /// The endpoint type that makes `DescribeCluster` list the controllers.
 const CONTROLLERS: i8 = 2;
 
 pub(super) struct Controllers {
     pub(super) servers: Vec<Supervised>,
     pub(super) addresses: [SocketAddr; NODES],
-    /// The REST API of one of our nodes. KRaft has none.
-    pub(super) rest: Option<Rest>,
+    /// The REST API of each of our nodes. KRaft has none.
+    pub(super) rest: Vec<Rest>,
 }
 
 /// What differs between the quorums of one side.
@@ -56,10 +59,18 @@ pub(super) struct Controllers {
 pub(super) struct Sizing {
     /// The brokers' timeout.
     pub(super) session: Duration,
-    /// KRaft's heap, which is 1 GiB by default.
-    pub(super) heap_gibibytes: i32,
-    /// Whether our nodes have `kafka.sizes.listener`, which is off by default.
-    pub(super) connects_to_brokers: bool,
+    /// KRaft's heap. Without one, it runs in the same light JVM as the brokers.
+    pub(super) heap_gibibytes: Option<i32>,
+    /// Overrides [`BALANCE_INTERVAL`].
+    pub(super) balance_seconds: Option<u32>,
+}
+
+impl Sizing {
+    pub(super) const DEFAULT: Self = Self {
+        session: Duration::from_secs(9),
+        heap_gibibytes: Some(1),
+        balance_seconds: None,
+    };
 }
 
 impl Controllers {
@@ -72,9 +83,12 @@ impl Controllers {
         sizing: Sizing,
     ) -> anyhow::Result<Self> {
         std::fs::create_dir_all(dir)?;
-        let addresses = Hosts::addresses(Hosts::CONTROLLERS)?;
+        let addresses = hosts.controller_addresses()?;
         let (servers, rest) = match side {
-            KafkaSide::Kraft => (kraft(kafka, hosts, dir, addresses, sizing).await?, None),
+            KafkaSide::Kraft => (
+                kraft(kafka, hosts, dir, addresses, sizing).await?,
+                Vec::new(),
+            ),
             KafkaSide::Dmq => dmq(hosts, dir, addresses, sizing).await?,
         };
         let mut controllers = Self {
@@ -82,7 +96,14 @@ impl Controllers {
             addresses,
             rest,
         };
-        controllers.heal().await?;
+        let leader = controllers.heal().await?;
+        if let (Some(rest), Some(seconds)) = (controllers.rest.get(leader), sizing.balance_seconds)
+        {
+            let change = json!({ "set": { BALANCE_INTERVAL: seconds.to_string() } });
+            rest.patch("/configs/brokers/default", &change)
+                .await?
+                .success()?;
+        }
         Ok(controllers)
     }
 
@@ -145,6 +166,16 @@ async fn leader(addresses: [SocketAddr; NODES]) -> anyhow::Result<usize> {
         .with_context(|| format!("the controllers name the leaders {seen:?}"))
 }
 
+fn stock_java(kafka: &Distribution, heap_gibibytes: i32) -> Command {
+    let mut command = Command::new("java");
+    command
+        .args(["-Xms", "-Xmx"].map(|flag| format!("{flag}{heap_gibibytes}G")))
+        .args(STOCK_FLAGS)
+        .arg("-cp")
+        .arg(kafka.home().join("libs/*"));
+    command
+}
+
 async fn kraft(
     kafka: &Distribution,
     hosts: &Hosts,
@@ -153,11 +184,15 @@ async fn kraft(
     sizing: Sizing,
 ) -> anyhow::Result<Vec<Supervised>> {
     let (quorum, session) = (quorum_properties(addresses), sizing.session.as_millis());
+    let balance = sizing
+        .balance_seconds
+        .map(|it| format!("{BALANCE_INTERVAL}={it}\n"));
+    let balance = balance.unwrap_or_default();
     let (mut servers, mut formats) = (Vec::new(), Vec::new());
-    for ((id, address), host) in IDS.into_iter().zip(addresses).zip(Hosts::CONTROLLERS) {
+    for ((id, address), host) in IDS.into_iter().zip(addresses).zip(hosts.controllers) {
         let data = dir.join(format!("controller-{id}"));
         let properties = format!(
-            "{quorum}process.roles=controller\n\
+            "{quorum}{balance}process.roles=controller\n\
              node.id={id}\n\
              listeners=CONTROLLER://{address}\n\
              min.insync.replicas=2\n\
@@ -168,12 +203,9 @@ async fn kraft(
         tool.args(["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c"]);
         tool.arg(&properties).args(FEATURES);
         formats.push(tokio::task::spawn_blocking(move || tool.output()));
-        let mut command = Command::new("java");
-        command
-            .args(["-Xms", "-Xmx"].map(|flag| format!("{flag}{}G", sizing.heap_gibibytes)))
-            .args(STOCK_FLAGS)
-            .arg("-cp")
-            .arg(kafka.home().join("libs/*"));
+        let mut command = sizing
+            .heap_gibibytes
+            .map_or_else(|| kafka.java(), |heap| stock_java(kafka, heap));
         command.arg("kafka.Kafka").arg(properties);
         let command = hosts.place(host, &command);
         servers.push(Supervised::new(command, data.with_extension("log")));
@@ -195,27 +227,27 @@ async fn dmq(
     dir: &Path,
     addresses: [SocketAddr; NODES],
     sizing: Sizing,
-) -> anyhow::Result<(Vec<Supervised>, Option<Rest>)> {
+) -> anyhow::Result<(Vec<Supervised>, Vec<Rest>)> {
     let mut options = dmq::options(sizing.session);
     let place = |(host, address): (u32, SocketAddr)| Placement {
         host: address.ip().to_string(),
-        entry: hosts.entry(host),
+        entry: hosts.network.entry(host),
         volume: dir.join("data"),
     };
-    options.places = Hosts::CONTROLLERS
+    options.places = hosts
+        .controllers
         .into_iter()
         .zip(addresses)
         .map(place)
         .collect();
     let mut quorum = dmq::prepare(dir, &options).await?;
     let mut servers = Vec::new();
+    let mut rest = Vec::new();
     for (node, address) in quorum.nodes().iter_mut().zip(addresses) {
         node.set("kafka.port", &address.port().to_string());
-        if sizing.connects_to_brokers {
-            node.set("kafka.sizes.listener", "PLAINTEXT");
-        }
+        rest.push(Rest::at(&node.host, node.rest_port)?);
         let log = dir.join(format!("node-{}.log", node.id));
         servers.push(Supervised::new(node.command()?, log));
     }
-    Ok((servers, Some(quorum.rest(1)?)))
+    Ok((servers, rest))
 }

@@ -5,20 +5,12 @@ use std::collections::BTreeMap;
 use dmq_testenv::kafka::NEWEST;
 use dmq_xtask::bench::{KafkaOptions, KafkaRow, KafkaSide};
 
-use super::producer::Writes;
-use super::sick::Sickness;
 use super::simulated::Layout;
 use crate::process::say;
 
 /// A line of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Metric {
-    Crash,
-    DoubleCrash,
-    Vanish,
-    Rolling,
-    ShortTimeouts(Sickness),
-    DefaultTimeouts(Sickness),
     IdleMemory,
     LoadedMemory,
     Stall,
@@ -34,11 +26,6 @@ impl Metric {
     pub(super) fn row(self) -> KafkaRow {
         match self {
             Self::IdleMemory | Self::LoadedMemory => KafkaRow::Memory,
-            Self::Crash => KafkaRow::Crash,
-            Self::DoubleCrash => KafkaRow::DoubleCrash,
-            Self::Vanish => KafkaRow::Vanish,
-            Self::Rolling => KafkaRow::Rolling,
-            Self::ShortTimeouts(sickness) | Self::DefaultTimeouts(sickness) => sickness.row(),
             Self::CatchUp => KafkaRow::CatchUp,
             Self::Stall => KafkaRow::Stall,
             Self::Create => KafkaRow::Create,
@@ -49,65 +36,35 @@ impl Metric {
     }
 
     /// Returns the goal, and whether our result meets it, given its ratio to KRaft's.
-    fn goal(self, ours: Measurement, ratio: f64) -> (&'static str, bool) {
+    fn goal(self, ratio: f64) -> (&'static str, bool) {
         match self {
             Self::IdleMemory | Self::LoadedMemory => ("under 1/4", ratio < 1.0 / 4.0),
             Self::Stall => ("under 1/5", ratio < 1.0 / 5.0),
-            Self::Crash => ("under 1/6", ratio < 1.0 / 6.0),
-            // A failed write fails the row.
-            Self::Rolling => ("no write fails", true),
-            Self::ShortTimeouts(_) => (
-                "under 8 s, no write fails",
-                ours.value < 8.0 && ours.failed == 0,
-            ),
-            Self::DoubleCrash | Self::Create | Self::Start => ("under 1/3", ratio < 1.0 / 3.0),
-            Self::DefaultTimeouts(_)
-            | Self::Vanish
-            | Self::CatchUp
-            | Self::Shutdown
-            | Self::Fencing => ("no slower", ratio <= 1.0),
+            Self::Create | Self::Start => ("under 1/3", ratio < 1.0 / 3.0),
+            Self::CatchUp | Self::Shutdown | Self::Fencing => ("no slower", ratio <= 1.0),
         }
     }
 
     fn show(self, measurement: Measurement) -> String {
-        let Measurement {
-            value,
-            samples,
-            failed,
-        } = measurement;
+        let Measurement { value, samples } = measurement;
         match self {
             Self::IdleMemory | Self::LoadedMemory => format!("{value:.0} MiB"),
             Self::Create | Self::Fencing => format!("{:.1} ms (n={samples})", value * 1_000.0),
-            Self::ShortTimeouts(_) | Self::DefaultTimeouts(_) => {
-                format!("{value:.2} s, {failed} failed (n={samples})")
-            }
             _ => format!("{value:.2} s (n={samples})"),
         }
     }
 }
 
 /// The result of one side, in seconds or MiB.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Measurement {
     value: f64,
     samples: usize,
-    /// The number of writes that failed in all trials.
-    failed: u64,
 }
 
 impl Measurement {
     pub(super) fn single(value: f64) -> Self {
-        Self {
-            value,
-            samples: 1,
-            failed: 0,
-        }
-    }
-
-    pub(super) fn of_writes(trials: &[Writes]) -> Option<Self> {
-        let median = Self::median(trials.iter().map(|it| it.stall.as_secs_f64()).collect())?;
-        let failed = trials.iter().map(|it| it.failed).sum();
-        Some(Self { failed, ..median })
+        Self { value, samples: 1 }
     }
 
     /// Averages the two middle values of an even count. The higher one would count against the
@@ -117,11 +74,7 @@ impl Measurement {
         let samples = values.len();
         let lower = samples.checked_sub(1)? / 2;
         let value = f64::midpoint(values[lower], values[samples / 2]);
-        Some(Self {
-            value,
-            samples,
-            failed: 0,
-        })
+        Some(Self { value, samples })
     }
 }
 
@@ -195,8 +148,7 @@ impl<'a> Report<'a> {
         });
         let both = kraft.flatten().zip(dmq.flatten());
         let ratio = both.map(|(kraft, dmq)| dmq.value / kraft.value);
-        let ours = dmq.flatten().unwrap_or_default();
-        let (goal, is_met) = metric.goal(ours, ratio.unwrap_or_default());
+        let (goal, is_met) = metric.goal(ratio.unwrap_or_default());
         let (ratio, verdict) = match ratio {
             Some(ratio) => (format!("{ratio:.2}"), if is_met { "yes" } else { "no" }),
             None => ("-".to_owned(), "-"),
@@ -208,21 +160,7 @@ impl<'a> Report<'a> {
     fn title(&self, metric: Metric) -> String {
         let partitions = Layout::new(self.options).partitions;
         let (leaders, brokers) = (self.options.leaders, self.options.brokers);
-        let sick = |sickness: Sickness, timeouts: &str| {
-            let (seconds, fault) = (self.options.fault_seconds, sickness.name());
-            format!("write stall in {seconds} s of {fault}, {timeouts} timeouts")
-        };
         match metric {
-            Metric::Crash => "write stall after `kill -9` of a broker".to_owned(),
-            Metric::DoubleCrash => {
-                "write stall after `kill -9` of a broker and the controller".to_owned()
-            }
-            Metric::Vanish => {
-                "write stall after the controller vanishes and a broker is killed".to_owned()
-            }
-            Metric::Rolling => "write stall during a rolling restart".to_owned(),
-            Metric::ShortTimeouts(sickness) => sick(sickness, "short"),
-            Metric::DefaultTimeouts(sickness) => sick(sickness, "default"),
             Metric::CatchUp => format!("start of a new broker, {partitions} partitions"),
             Metric::IdleMemory => "memory of an idle controller".to_owned(),
             Metric::LoadedMemory => format!("memory at {partitions} partitions"),
@@ -235,7 +173,7 @@ impl<'a> Report<'a> {
     }
 }
 
-fn name(side: KafkaSide) -> &'static str {
+pub(super) fn name(side: KafkaSide) -> &'static str {
     match side {
         KafkaSide::Kraft => "KRaft",
         KafkaSide::Dmq => "DMQ",
@@ -252,6 +190,8 @@ mod tests {
         KafkaOptions {
             rows: vec![KafkaRow::Stall, KafkaRow::Shutdown],
             sides: vec![KafkaSide::Kraft, KafkaSide::Dmq],
+            faults: Vec::new(),
+            clusters: 1,
             trials: 5,
             seconds: 20,
             fault_seconds: 45,
@@ -266,13 +206,7 @@ mod tests {
 
     #[test]
     fn median_averages_the_middle_values() {
-        let measurement = |value, samples| {
-            Some(Measurement {
-                value,
-                samples,
-                failed: 0,
-            })
-        };
+        let measurement = |value, samples| Some(Measurement { value, samples });
         assert_eq!(
             Measurement::median(vec![9.0, 1.0, 2.0]),
             measurement(2.0, 3)
@@ -294,22 +228,6 @@ mod tests {
         assert!(stall.ends_with(expected), "{stall}");
         assert!(shutdown.ends_with("| no slower | yes |"), "{shutdown}");
         assert!(!report.has_failures());
-    }
-
-    #[test]
-    fn sick_broker_goal_needs_a_short_stall_and_no_failure_in_any_trial() {
-        let (options, metric) = (options(), Metric::ShortTimeouts(Sickness::CutOff));
-        for (seconds, failed, verdict) in [(7, 0, "yes"), (8, 0, "no"), (7, 1, "no")] {
-            let stall = std::time::Duration::from_secs(seconds);
-            let trials = [0, 0, failed].map(|failed| Writes { stall, failed });
-            let ours = Measurement::of_writes(&trials).unwrap();
-            let mut report = Report::new(&options);
-            report.record(KafkaSide::Kraft, metric, Ok(Measurement::single(45.0)));
-            report.record(KafkaSide::Dmq, metric, Ok(ours));
-            let line = report.line(metric);
-            assert!(line.contains(&format!("{failed} failed (n=3)")), "{line}");
-            assert!(line.ends_with(&format!("| {verdict} |")), "{line}");
-        }
     }
 
     #[test]

@@ -116,10 +116,11 @@ pub(super) async fn run(
     report: &mut Report<'_>,
 ) -> anyhow::Result<()> {
     let layout = Layout::new(options);
+    let heap_gibibytes = (layout.partitions / PARTITIONS_PER_GIBIBYTE).max(1);
     let sizing = Sizing {
         session: LONG_SESSION,
-        heap_gibibytes: (layout.partitions / PARTITIONS_PER_GIBIBYTE).max(1),
-        connects_to_brokers: false,
+        heap_gibibytes: Some(heap_gibibytes),
+        ..Sizing::DEFAULT
     };
     let mut controllers = Controllers::start(kafka, hosts, side, dir, sizing).await?;
     let wants_memory = options.rows.contains(&KafkaRow::Memory);
@@ -143,7 +144,7 @@ pub(super) async fn run(
         let join = async |trial| {
             cluster.controllers.heal().await?;
             let id = layout.ids().end + i32::from(trial);
-            real::join(kafka, hosts, dir, id, sizing.heap_gibibytes).await
+            real::join(kafka, hosts, dir, id, heap_gibibytes).await
         };
         report.record(side, Metric::CatchUp, trials(options, join).await);
     }
@@ -203,11 +204,11 @@ async fn register(
 fn registration(id: i32) -> BrokerRegistrationRequest {
     // A retry must have the same IDs. Kafka reserves those whose upper half is zero.
     let uuid = Uuid::from_u64_pair(1, id.unsigned_abs().into());
-    // No client ever connects to this address.
+    // Our controller dials this address, so it must not leave the host, even as a DNS query.
     let listener = Listener::default()
         .with_name(StrBytes::from_static_str("PLAINTEXT"))
-        .with_host(StrBytes::from_string(format!("broker-{id}.invalid")))
-        .with_port(9092);
+        .with_host(StrBytes::from_static_str("127.0.0.1"))
+        .with_port(dmq_harness::kafka::FakeBroker::closed_port());
     let features = FEATURES.map(|(name, min, max)| {
         Feature::default()
             .with_name(StrBytes::from_static_str(name))

@@ -29,6 +29,6 @@ pub(crate) mod shell;
 mod volume;
 
 pub use main::main;
-pub use network::Network;
+pub use network::{Cut, Network};
 pub use options::Options;
 pub use report::print_line;

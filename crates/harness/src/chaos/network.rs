@@ -12,6 +12,18 @@ use super::shell;
 /// Address of the bridge, which is also the clients' source address.
 const HUB: &str = "198.18.240.254/24";
 
+/// Which packets between a node and its peers are dropped.
+#[derive(Debug, Clone, Copy)]
+pub enum Cut {
+    All,
+    /// Those of connections to this port of the node.
+    Inbound(u16),
+    /// Those of connections to this port of a peer.
+    Outbound(u16),
+    /// A random share in each direction.
+    Percent(u8),
+}
+
 /// The network namespaces, the bridge and the active rules.
 #[derive(Debug)]
 pub struct Network {
@@ -58,24 +70,36 @@ impl Network {
         address(id)
     }
 
-    /// Delays all packets between nodes or none, and drops those from and to an `isolated` node.
-    pub fn shape(&mut self, is_delayed: bool, isolated: Option<u32>) -> anyhow::Result<()> {
-        let delayed = Rules::delayed(if is_delayed { self.nodes } else { 0 });
-        let is_cut = |from, to| isolated.is_some_and(|id| id == from || id == to);
-        self.set(delayed.with(Rules::dropped(self.nodes, is_cut)))
+    /// Delays all packets between nodes.
+    pub fn delay_all(&mut self) -> anyhow::Result<()> {
+        self.set(Rules::delayed(self.nodes))
     }
 
-    /// Drops all packets between a node and those of `peers` that are not the node itself.
-    pub fn cut_off(&self, id: u32, peers: &[u32]) -> anyhow::Result<()> {
+    /// Drops packets between a node and those of `peers` that are not the node itself.
+    pub fn cut_off(&self, id: u32, peers: &[u32], cut: Cut) -> anyhow::Result<()> {
         let peers = peers.iter().copied().filter(|peer| *peer != id);
         let peers = peers.map(address).collect::<Vec<_>>().join(", ");
-        let rule = |end| format!("ip {end} {{ {peers} }} drop");
-        self.set_firewall(id, &rule("saddr"), &rule("daddr"))
+        // The arguments are `s` for the source of a packet, and `d` for its destination.
+        let rule = |peer: char, node: char| {
+            let selector = match cut {
+                Cut::All => String::new(),
+                Cut::Inbound(port) => format!("tcp {node}port {port}"),
+                Cut::Outbound(port) => format!("tcp {peer}port {port}"),
+                Cut::Percent(share) => format!("numgen random mod 100 < {share}"),
+            };
+            format!("ip {peer}addr {{ {peers} }} {selector} counter drop")
+        };
+        self.set_firewall(id, &rule('s', 'd'), &rule('d', 's'))
     }
 
     /// Drops all packets from and to a node, including those of clients.
     pub fn vanish(&self, id: u32) -> anyhow::Result<()> {
-        self.set_firewall(id, "drop", "drop")
+        self.set_firewall(id, "counter drop", "counter drop")
+    }
+
+    /// Whether the current [`Self::cut_off`] or [`Self::vanish`] of a node has dropped a packet.
+    pub fn has_dropped(&self, id: u32) -> anyhow::Result<bool> {
+        Ok(counted(&self.nft(id, "list table inet host\n")?) > 0)
     }
 
     /// Undoes [`Self::cut_off`] and [`Self::vanish`].
@@ -90,8 +114,12 @@ impl Network {
              chain input {{\ntype filter hook input priority 0;\n{input}\n}}\n\
              chain output {{\ntype filter hook output priority 0;\n{output}\n}}\n}}\n"
         );
+        self.nft(id, &script).map(drop)
+    }
+
+    fn nft(&self, id: u32, script: &str) -> anyhow::Result<String> {
         let net = format!("--net={}", namespace(&self.dir, id).display());
-        shell::feed("nsenter", &[&net, "--", "nft", "-f", "-"], &script).map(drop)
+        shell::feed("nsenter", &[&net, "--", "nft", "-f", "-"], script)
     }
 
     /// Returns the IDs of all nodes.

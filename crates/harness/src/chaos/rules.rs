@@ -42,12 +42,6 @@ impl Rules {
         Self::of(nodes, Treatment::Delayed, |_, _| true)
     }
 
-    /// Adds the rules of `other`, which take precedence.
-    pub(super) fn with(mut self, other: Self) -> Self {
-        self.treated.extend(other.treated);
-        self
-    }
-
     pub(super) fn is_empty(&self) -> bool {
         self.treated.is_empty()
     }

@@ -13,34 +13,37 @@
 #include <unistd.h>
 
 // Any other value of the control word is a delay in milliseconds.
-enum { HUNG = -1, HUNG_EXCEPT_METADATA = -2 };
+enum { HUNG = -1, HUNG_EXCEPT_METADATA = -2, HUNG_METADATA = -3 };
 enum { POLL_MS = 10 };
 
-static const volatile int32_t *control;
-static const char *prefix;
+static struct {
+    volatile int32_t fault;
+    volatile int32_t has_waited;
+    char prefix[];
+} *control;
 
 __attribute__((constructor)) static void map_control(void) {
     const char *path = getenv("DMQ_DISK_CONTROL");
-    prefix = getenv("DMQ_DISK_PREFIX");
-    if (!path || !prefix) abort();
-    int fd = open(path, O_RDONLY);
-    void *mapped = mmap(NULL, sizeof *control, PROT_READ, MAP_SHARED, fd, 0);
+    if (!path) abort();
+    int fd = open(path, O_RDWR);
+    void *mapped = mmap(NULL, sizeof *control + PATH_MAX, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (mapped == MAP_FAILED) abort();
     close(fd);
     control = mapped;
 }
 
 static void wait_for_disk(int fd) {
-    if (!control || !*control) return;
+    if (!control || !control->fault) return;
     char link[32], path[PATH_MAX] = {0};
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     if (readlink(link, path, sizeof path - 1) < 0) return;
-    if (strncmp(path, prefix, strlen(prefix)) != 0) return;
+    if (strncmp(path, control->prefix, strlen(control->prefix)) != 0) return;
     int is_metadata = strstr(path, "/__cluster_metadata-") != NULL;
     for (int64_t waited = 0;; waited += POLL_MS) {
-        int32_t fault = *control;
-        int is_hung = fault == HUNG || (fault == HUNG_EXCEPT_METADATA && !is_metadata);
+        int32_t fault = control->fault;
+        int is_hung = fault == HUNG || fault == (is_metadata ? HUNG_METADATA : HUNG_EXCEPT_METADATA);
         if (!is_hung && waited >= fault) return;
+        control->has_waited = 1;
         usleep(POLL_MS * 1000);
     }
 }

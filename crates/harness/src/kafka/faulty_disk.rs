@@ -4,12 +4,17 @@
 //! frozen file system, the process can still be killed, so an aborted test leaves nothing behind.
 
 use std::fs::{self, File};
-use std::io::Write as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
 use crate::chaos::shell;
+
+/// The offsets of the fields that follow the fault in the control file.
+const HAS_WAITED_AT: u64 = 4;
+const PREFIX_AT: u64 = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskFault {
@@ -17,6 +22,8 @@ pub enum DiskFault {
     Hung,
     /// Only writes to Kafka's metadata log return, as if that had a disk of its own.
     HungExceptMetadata,
+    /// The reverse: only writes to the metadata log hang.
+    HungMetadata,
     /// Every write takes this much longer.
     Slow(Duration),
 }
@@ -26,7 +33,6 @@ pub enum DiskFault {
 pub struct FaultyDisk {
     library: PathBuf,
     control: PathBuf,
-    prefix: PathBuf,
 }
 
 impl FaultyDisk {
@@ -39,19 +45,29 @@ impl FaultyDisk {
         let arguments = ["-shared", "-fPIC", &output, "-xc", "-", "-ldl"];
         shell::feed("cc", &arguments, include_str!("faulty_disk.c"))?;
         fs::write(&control, 0_i32.to_ne_bytes())?;
-        Ok(Self {
-            library,
-            control,
-            prefix: prefix.to_owned(),
-        })
+        let disk = Self { library, control };
+        disk.select(prefix)?;
+        Ok(disk)
+    }
+
+    /// Replaces the prefix, and resets [`Self::has_delayed_a_write`]. No fault may be active.
+    pub fn select(&self, prefix: &Path) -> anyhow::Result<()> {
+        self.write(HAS_WAITED_AT, &0_i32.to_ne_bytes())?;
+        self.write(PREFIX_AT, &[prefix.as_os_str().as_bytes(), b"\0"].concat())
+    }
+
+    /// Whether a fault has made a write wait.
+    pub fn has_delayed_a_write(&self) -> anyhow::Result<bool> {
+        let mut word = [0; 4];
+        File::open(&self.control)?.read_exact_at(&mut word, HAS_WAITED_AT)?;
+        Ok(i32::from_ne_bytes(word) != 0)
     }
 
     /// Sets the environment variables that make a command use this disk.
     pub fn attach(&self, command: &mut Command) {
         command
             .env("LD_PRELOAD", &self.library)
-            .env("DMQ_DISK_CONTROL", &self.control)
-            .env("DMQ_DISK_PREFIX", &self.prefix);
+            .env("DMQ_DISK_CONTROL", &self.control);
     }
 
     /// Replaces the fault, even for writes that are already waiting.
@@ -60,10 +76,15 @@ impl FaultyDisk {
             None => 0,
             Some(DiskFault::Hung) => -1,
             Some(DiskFault::HungExceptMetadata) => -2,
+            Some(DiskFault::HungMetadata) => -3,
             Some(DiskFault::Slow(delay)) => delay.as_millis().try_into()?,
         };
+        self.write(0, &word.to_ne_bytes())
+    }
+
+    fn write(&self, offset: u64, bytes: &[u8]) -> anyhow::Result<()> {
         // The process has mapped the file, and would crash if it were truncated.
-        let mut file = File::options().write(true).open(&self.control)?;
-        Ok(file.write_all(&word.to_ne_bytes())?)
+        let file = File::options().write(true).open(&self.control)?;
+        Ok(file.write_all_at(bytes, offset)?)
     }
 }
