@@ -128,8 +128,8 @@ async fn drain_resumes_after_a_kill_and_survives_a_failover() -> anyhow::Result<
     let rest = quorum.rest(controller)?;
     let set = throttles(&rest).await?;
     assert_eq!(set.topics.len(), 1);
-    let drained = set.brokers.iter().find(|broker| broker.id == 103);
-    assert_eq!(drained.and_then(|it| it.leader_rate), Some(1_000_000));
+    let rates: Vec<_> = set.brokers.iter().map(|it| it.follower_rate).collect();
+    assert_eq!(rates, [Some(1_000_000)]);
 
     finish(&rest, &mut second, 1).await?;
     has(&second.output(), &["broker 103 drained"]);
@@ -153,15 +153,15 @@ async fn drain_changes_nothing_unless_it_can_run_and_stops_when_cancelled() -> a
         &["failed to plan"],
     );
     let rate = json!({"set": {"leader.replication.throttled.rate": 7000}});
-    rest.patch("/configs/brokers/103", &rate).await?.success()?;
+    rest.patch("/configs/brokers/101", &rate).await?.success()?;
     let conflict = shell.exits(1, "dmqctl brokers drain 103 --throttle 1MB")?;
-    has(&conflict, &["would overwrite", "broker 103"]);
+    has(&conflict, &["would overwrite", "broker 101"]);
     assert_eq!(load(&rest).await?, before);
 
     shell.out("dmqctl reassignments cancel --all")?;
     assert_eq!(throttles(&rest).await?.brokers[0].leader_rate, Some(7000));
     let rate = json!({"delete": ["leader.replication.throttled.rate"]});
-    rest.patch("/configs/brokers/103", &rate).await?.success()?;
+    rest.patch("/configs/brokers/101", &rate).await?.success()?;
 
     let mut drain = start(
         &shell,

@@ -283,7 +283,7 @@ pub(crate) async fn during_a_lowering(
 
     destroy(cluster)?;
     let report = rebuild(cluster, workstation, false).await?;
-    for part in ["has ended: single", "topic single, broker 2, broker 3"] {
+    for part in ["has ended: single", "topic single, broker 2"] {
         ensure!(report.contains(part), "{report}");
     }
     wait_for_brokers(cluster, &[], &[2]).await?;

@@ -268,9 +268,7 @@ async fn detached_drain_survives_a_failover(cluster: &mut Cluster) -> anyhow::Re
     );
     let is_throttled = async |it: &mut Cluster| {
         let brokers = throttles(it).await?.brokers;
-        Ok(brokers
-            .iter()
-            .any(|it| it.id == SPARE && it.leader_rate == Some(10_000)))
+        Ok(brokers.iter().any(|it| it.follower_rate == Some(10_000)))
     };
     cluster
         .until("the drain is throttled", is_throttled)

@@ -1,17 +1,21 @@
 //! Decides which replication throttle configs to set and remove.
 //!
-//! A value is ours if it has an [`Undo`] record or a mark. Any other is a user's, and never changes.
+//! A value is ours if it has an [`Undo`] record or a mark. Any other is a user's. A user's rate never
+//! changes, and in a user's lists a job edits only its own `entries`.
 //! A broker has one rate for all its throttled replicas, so all jobs share one rate.
 
 mod choice;
+mod entries;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::choice::{Choice, Resolved, resolve};
+pub use self::entries::{cover, is_covered, lift, settle, start, withdraw};
 use crate::command::Operation;
 use crate::ids::{BrokerId, PartitionId, TopicId};
 use crate::image::Image;
 use crate::moves::{JobState, Jobs, Move, MoveJob};
+use crate::partition::PartitionKey;
 use crate::scope::Scope;
 use crate::topic::Topic;
 use crate::undo::{Undo, edit, has_records, legacy};
@@ -26,8 +30,11 @@ pub const RATES: [&str; 2] = [
     "leader.replication.throttled.rate",
     "follower.replication.throttled.rate",
 ];
-/// The most operations in one step of a clean-up or conversion.
-const STEP_MAX: usize = 250;
+/// The most operations in one step of a repair, clean-up or conversion.
+pub const STEP_MAX: usize = 250;
+
+/// Kafka's default rate.
+const NO_LIMIT: u64 = i64::MAX.unsigned_abs();
 
 /// Pairs of a partition and a broker.
 pub(crate) type Pairs = BTreeSet<(u32, u32)>;
@@ -38,27 +45,52 @@ pub fn rate(image: &Image) -> Option<u64> {
     Throttles::of(image).rate()
 }
 
-/// Throttles the moves at the shared rate, or at `rate` if there is none.
-pub fn cover<'a>(
-    image: &Image,
-    rate: u64,
-    moves: impl IntoIterator<Item = &'a Move>,
-) -> Vec<Operation> {
-    let (own, needed) = (Throttles::of(image), needed_lists(image, moves));
-    let rate = own.rate().unwrap_or(rate);
-    let mut brokers = involved(&needed);
-    brokers.retain(|id| rates_of(image, *id).is_some_and(|rates| rates.contains(&None)));
-    let set_rate = |id| own.set_rate(id, Some(rate));
-    let mut operations: Vec<Operation> = brokers.into_iter().map(set_rate).collect();
-    for (id, needs) in needed {
-        if let Some(lists) = lists_of(image, id)
-            && !(needs.iter().zip(&lists)).all(|(needs, list)| needs.is_subset(list))
-        {
-            let kept = in_use(image, id, &lists);
-            operations.push(own.set_lists(id, &[0, 1].map(|side| &kept[side] | &needs[side])));
-        }
+/// Returns the highest rate at which a broker receives the job's copies, or `None` for full speed.
+pub fn rate_of_job(image: &Image, job: &MoveJob) -> Option<u64> {
+    let shared = job.spec.throttle.map(|own| rate(image).unwrap_or(own))?;
+    let brokers = involved(&new_replicas(image, job.running()));
+    let rates = brokers.into_iter().map(|id| match rates_of(image, id) {
+        Some(_) => shared,
+        None => Side::Follower.rate(image, id).unwrap_or(NO_LIMIT),
+    });
+    rates.max().or(Some(shared)).filter(|it| *it != NO_LIMIT)
+}
+
+/// Whether a copy to the broker can be throttled. A user's rates may leave followers unlimited.
+pub fn can_limit(image: &Image, id: BrokerId) -> bool {
+    rates_of(image, id).is_some() || Side::Follower.rate(image, id).is_some()
+}
+
+/// The end of a fetch at which a throttle applies, in the order of [`LISTS`] and [`RATES`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Side {
+    Leader,
+    Follower,
+}
+
+impl Side {
+    pub const fn rate_config(self) -> &'static str {
+        RATES[self as usize]
     }
-    operations
+
+    /// Returns the broker's own limit, whoever has set it.
+    pub fn rate(self, image: &Image, id: BrokerId) -> Option<u64> {
+        let rate = image.property(&Scope::Broker(Some(id)), self.rate_config())?;
+        rate.parse().ok().filter(|it| *it != NO_LIMIT)
+    }
+
+    /// Whether that limit applies to the broker's replica of the partition.
+    pub fn lists(self, image: &Image, (topic, number): PartitionKey, id: BrokerId) -> bool {
+        let entry = format!("{number}:{id}");
+        let mut entries = self.list(image, topic).split(',');
+        entries.any(|it| it == "*" || it == entry)
+    }
+
+    fn list(self, image: &Image, id: TopicId) -> &str {
+        let topic = image.topic_by_id(id);
+        let list = topic.and_then(|it| it.configs.own(LISTS[self as usize]));
+        list.unwrap_or_default()
+    }
 }
 
 /// Replaces the shared rate, if one is in effect.
@@ -70,25 +102,12 @@ pub fn replace_rate(image: &Image, rate: u64) -> Vec<Operation> {
         .collect()
 }
 
-/// Lets the moves copy at full speed.
-pub fn lift<'a>(image: &Image, moves: impl IntoIterator<Item = &'a Move>) -> Vec<Operation> {
-    let own = Throttles::of(image);
-    let lifted = needed_lists(image, moves).into_iter();
-    let lifted = lifted.filter_map(|(id, [leaders, _])| {
-        let partitions: BTreeSet<u32> = leaders.iter().map(|pair| pair.0).collect();
-        let lists = lists_of(image, id)?;
-        let kept = filtered(&lists, |partition| !partitions.contains(&partition));
-        (kept != lists).then(|| own.set_lists(id, &kept))
-    });
-    lifted.collect()
-}
-
 /// Returns the next step in removing what no copy needs. If the rate of a job that is `ending`
 /// would remain, it gives way to the lowest rate of the other jobs.
 pub fn release(image: &Image, jobs: &Jobs, ending: Option<&MoveJob>) -> Vec<Operation> {
     let own = Throttles::of(image);
     let others = || (jobs.unfinished()).filter(|job| ending.is_none_or(|it| it.id != job.id));
-    let operations = own.prune(&own_lists(image), others().any(holds_rate), true);
+    let operations = own.prune(&own_lists(image), others().any(holds_rate));
     // Two jobs that end together would otherwise hand the rate back and forth.
     let remaining = others().filter(|job| job.running().len() + job.pending_count() > 0);
     if operations.is_empty()
@@ -109,7 +128,7 @@ pub(crate) fn due(image: &Image, jobs: &Jobs) -> Vec<Operation> {
     let own = Throttles::of(image);
     if !own.has_marks {
         let lists = lists_among(image, recorded_topics(image));
-        return own.prune(&lists, jobs.unfinished().any(holds_rate), false);
+        return own.prune(&lists, jobs.unfinished().any(holds_rate));
     }
     let mut topics: BTreeSet<_> = image.moving_partitions().map(|it| it.topic_id).collect();
     topics.retain(|id| image.topic_by_id(*id).is_some_and(|it| has_lists(it)));
@@ -126,10 +145,10 @@ pub fn foreign(image: &Image) -> Vec<String> {
     foreign_among(image, throttled_topics(image), throttled_brokers(image))
 }
 
-/// Like [`foreign`], for the topics and brokers that the moves need to be throttled.
+/// Names the brokers that receive the moves at a user's rate.
 pub fn conflicts<'a>(image: &Image, moves: impl IntoIterator<Item = &'a Move>) -> Vec<String> {
-    let needed = needed_lists(image, moves);
-    foreign_among(image, needed.keys().copied(), involved(&needed))
+    let brokers = involved(&new_replicas(image, moves));
+    foreign_among(image, std::iter::empty(), brokers)
 }
 
 fn foreign_among(
@@ -153,9 +172,10 @@ pub(crate) fn is_foreign(image: &Image, undo: Undo) -> bool {
     }
 }
 
-/// A running job keeps the rate in effect between its waves.
+/// A running job keeps the rate in effect between its waves, and any other until its copies end.
 fn holds_rate(job: &MoveJob) -> bool {
-    job.state == JobState::Running && !job.is_stale && job.spec.throttle.is_some()
+    let needs_it = job.state == JobState::Running || job.running().len() > 0;
+    needs_it && !job.is_stale && job.spec.throttle.is_some()
 }
 
 /// Our rates, and the form in which values are written.
@@ -182,14 +202,13 @@ impl<'a> Throttles<'a> {
         self.rates.values().filter_map(|rates| rates[0]).min()
     }
 
-    /// Unless it `shortens` them, lists are not rewritten for every move that completes.
-    fn prune(&self, all: &ListsByTopic, mut keeps_rate: bool, shortens: bool) -> Vec<Operation> {
+    fn prune(&self, all: &ListsByTopic, mut keeps_rate: bool) -> Vec<Operation> {
         let mut operations = Vec::new();
         for (id, lists) in all {
             let kept = in_use(self.image, *id, lists);
             let is_unused = kept.iter().all(Pairs::is_empty);
             keeps_rate |= !is_unused;
-            if is_unused || (shortens && kept != *lists) {
+            if is_unused || kept != *lists {
                 operations.push(self.set_lists(*id, &kept));
             }
         }
@@ -208,37 +227,49 @@ impl<'a> Throttles<'a> {
 
     fn set_lists(&self, id: TopicId, lists: &[Pairs; 2]) -> Operation {
         let is_kept = !lists.iter().all(Pairs::is_empty);
-        let edits = (LISTS.iter().zip(lists))
-            .map(|(name, list)| edit(name, is_kept.then(|| format_list(list, self.has_marks))));
+        let edits = LISTS.iter().zip(lists).map(|(name, list)| {
+            let text = format_list(list, self.has_marks);
+            edit(name, (is_kept && !text.is_empty()).then_some(text))
+        });
         Undo::ThrottledReplicas(id).write(self.image, edits.collect(), is_kept)
     }
 }
 
-/// As in Kafka, every existing replica is throttled as a leader, and every new one as a follower.
-fn needed_lists<'a>(image: &Image, moves: impl IntoIterator<Item = &'a Move>) -> ListsByTopic {
-    let mut needed = ListsByTopic::new();
+/// Returns the replicas that the moves add, by topic.
+fn new_replicas<'a>(
+    image: &Image,
+    moves: impl IntoIterator<Item = &'a Move>,
+) -> BTreeMap<TopicId, Pairs> {
+    let mut all = BTreeMap::<TopicId, Pairs>::new();
     for step in moves {
         let (topic, number) = step.partition;
         let Some(sources) = image.partition(topic, number).map(|row| row.original()) else {
             continue;
         };
         for added in step.to.iter().filter(|id| !sources.contains(id)) {
-            let [leaders, followers] = needed.entry(topic).or_default();
-            leaders.extend(sources.iter().map(|id| (number.0, id.0)));
-            followers.insert((number.0, added.0));
+            all.entry(topic).or_default().insert((number.0, added.0));
         }
     }
-    needed
+    all
 }
 
-fn involved(lists: &ListsByTopic) -> BTreeSet<BrokerId> {
-    let pairs = lists.values().flatten().flatten();
+fn involved(replicas: &BTreeMap<TopicId, Pairs>) -> BTreeSet<BrokerId> {
+    let pairs = replicas.values().flatten();
     pairs.map(|pair| BrokerId(pair.1)).collect()
 }
 
-/// Returns the entries of the partitions that any job or client is moving.
+/// Returns the entries for the copies that any job or client is making.
 fn in_use(image: &Image, topic: TopicId, lists: &[Pairs; 2]) -> [Pairs; 2] {
-    filtered(lists, |number| is_moving(image, topic, number))
+    let [mut leaders, mut followers] = lists.clone();
+    leaders.retain(|pair| is_moving(image, topic, pair.0));
+    followers.retain(|pair| is_copy(image, topic, *pair));
+    [leaders, followers]
+}
+
+fn is_copy(image: &Image, topic: TopicId, (number, id): (u32, u32)) -> bool {
+    let id = BrokerId(id);
+    let partition = image.partition(topic, PartitionId(number));
+    partition.is_some_and(|row| row.is_replica(id) && !row.original().contains(&id))
 }
 
 fn is_moving(image: &Image, topic: TopicId, number: u32) -> bool {
@@ -248,10 +279,6 @@ fn is_moving(image: &Image, topic: TopicId, number: u32) -> bool {
 
 pub(crate) fn lists_only_moves(image: &Image, topic: TopicId, list: &str) -> bool {
     parse_list(list).is_some_and(|pairs| pairs.iter().all(|it| is_moving(image, topic, it.0)))
-}
-
-fn filtered(lists: &[Pairs; 2], keeps: impl Fn(u32) -> bool) -> [Pairs; 2] {
-    (lists.each_ref()).map(|list| list.iter().copied().filter(|it| keeps(it.0)).collect())
 }
 
 /// Whether any replica of the topic is listed as throttled.

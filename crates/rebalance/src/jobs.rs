@@ -13,7 +13,7 @@ mod wave;
 use std::fmt;
 
 use dmq_metadata::moves::{GoalKind, JobId, JobState, Jobs, MoveJob};
-use dmq_metadata::{Command, Image, LogTime};
+use dmq_metadata::{BrokerId, Command, Image, LogTime};
 
 use self::draft::Draft;
 pub use self::requests::{plan_again, rejected, set_state, set_throttle, submit, submitted};
@@ -58,6 +58,8 @@ pub enum Reason {
     OtherJob { partition: String, job: JobId },
     Disk { partition: String, wait: DiskWait },
     Backoff { partition: String },
+    Quarantined { partition: String, broker: BrokerId },
+    Unthrottled { partition: String, broker: BrokerId },
 }
 
 /// Returns the next step of an unfinished job. Do not call it while the job's plan is being stored.
@@ -95,6 +97,8 @@ pub fn next_step(job: &MoveJob, observed: Observed<'_>) -> Step {
         draft.conclude()
     } else if job.state == JobState::Paused {
         Step::Wait(Reason::Paused)
+    } else if let Some(error) = draft.withdrawal() {
+        draft.fail(error)
     } else {
         draft.start_wave()
     }
@@ -113,6 +117,16 @@ impl fmt::Display for Reason {
                 write!(f, "{partition} waits for job {job}, which is moving it")
             }
             Self::Disk { partition, wait } => write!(f, "{partition} cannot start: {wait}"),
+            Self::Quarantined { partition, broker } => write!(
+                f,
+                "{partition} cannot start while broker {broker} is quarantined"
+            ),
+            Self::Unthrottled { partition, broker } => write!(
+                f,
+                "{partition} would be copied at full speed, because another client's rates on \
+                 broker {broker} do not limit followers; set \
+                 follower.replication.throttled.rate there, or unset both rates"
+            ),
             Self::Backoff { partition } => write!(
                 f,
                 "{partition} was reverted to protect a disk, and waits for the space to be freed"

@@ -46,7 +46,7 @@ async fn second_throttle_is_checked_reported_and_taken_back() -> anyhow::Result<
     let names = "leader.replication.throttled.rate follower.replication.throttled.rate";
     shell.out(&format!("dmqctl configs unset brokers 103 {names}"))?;
     prints(&first, "removed the throttle of these moves").await?;
-    assert_eq!(throttles(&rest).await?.brokers.len(), 3);
+    assert_eq!(throttles(&rest).await?.brokers.len(), 2);
     finish(&rest, &mut first, 1).await?;
     assert_eq!(throttles(&rest).await?, ThrottlesResponse::default());
     Ok(())

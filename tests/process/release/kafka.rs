@@ -66,7 +66,11 @@ impl ServedMetadata {
         let mut now = log(quorum, start).await?;
         now.truncate(self.log.len());
         assert_eq!(now, self.log);
-        assert_eq!(snapshot(quorum).await?, self.snapshot);
+        let mut snapshots = [snapshot(quorum).await?, self.snapshot.clone()];
+        for values in &mut snapshots {
+            values.retain(|value| !value.contains(&hex::encode(super::moves::LEADER_LIST)));
+        }
+        assert_eq!(snapshots[0], snapshots[1]);
         Ok(())
     }
 

@@ -15,6 +15,8 @@ const SOURCE: u32 = 101;
 const DESTINATION: u32 = 102;
 /// Bytes per second.
 pub(super) const RATE: u64 = 1_000_000;
+/// A job of release 5 has set this config, and removes it as soon as this build runs it.
+pub(super) const LEADER_LIST: &str = "leader.replication.throttled.replicas";
 const MIN_ISR: &str = "min.insync.replicas";
 
 /// The move of a topic's only replica. The brokers are fakes, so it runs until [`finish`].
@@ -88,19 +90,18 @@ pub(crate) async fn check_running(rest: &Rest) -> anyhow::Result<()> {
         assert_eq!(moved.current_min_isr(rest).await?, "1", "{name}");
         let topic = throttles.topics.iter().find(|it| it.topic_name == name);
         let topic = topic.with_context(|| format!("topic {name} is not throttled"))?;
-        for (list, id) in [(&topic.leader, SOURCE), (&topic.follower, DESTINATION)] {
-            let replica = format!("0:{id}");
-            assert!(list.split(',').any(|it| it == replica), "{topic:?}");
-        }
+        let replica = format!("0:{DESTINATION}");
+        assert!(
+            topic.follower.split(',').any(|it| it == replica),
+            "{topic:?}"
+        );
     }
-    for id in [SOURCE, DESTINATION] {
-        let broker = throttles.brokers.iter().find(|it| it.id == id);
-        let broker = broker.with_context(|| format!("broker {id} is not throttled"))?;
-        assert_eq!(broker.leader_rate, Some(RATE));
-        // Release 4 marks a throttle as its own with one additional byte per second.
-        let rates = [Some(RATE), Some(RATE + 1)];
-        assert!(rates.contains(&broker.follower_rate), "{broker:?}");
-    }
+    let broker = throttles.brokers.iter().find(|it| it.id == DESTINATION);
+    let broker = broker.context("the destination is not throttled")?;
+    assert_eq!(broker.leader_rate, Some(RATE));
+    // Release 4 marks a throttle as its own with one additional byte per second.
+    let rates = [Some(RATE), Some(RATE + 1)];
+    assert!(rates.contains(&broker.follower_rate), "{broker:?}");
     Ok(())
 }
 

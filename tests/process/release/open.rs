@@ -87,7 +87,9 @@ async fn restore(release: Release) -> anyhow::Result<()> {
         release.recorded_responses()?,
         release.responses(&rest).await?,
     );
-    let (rows, restored) = (without_epochs(&before[SNAPSHOT]), &now[SNAPSHOT]);
+    // A restore raises the epochs, so that none is ever reused.
+    let rows = without(&before[SNAPSHOT], &["leaderEpoch", "partitionEpoch"]);
+    let restored = &now[SNAPSHOT];
     ensure!(
         is_subset(&rows, restored),
         "before: {rows}\nnow: {restored}"
@@ -135,7 +137,7 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     quorum.start_all()?;
     let controller = quorum.controller().await?;
     let rest = quorum.rest(controller)?;
-    let before = release.recorded_responses()?;
+    let before = without(&release.recorded_responses()?, &[moves::LEADER_LIST]);
     let now = release.responses(&rest).await?;
     ensure!(is_subset(&before, &now), "before: {before}\nnow: {now}");
     if release.serves_kafka() {
@@ -203,15 +205,15 @@ fn is_subset(before: &Value, now: &Value) -> bool {
     }
 }
 
-/// Strips partition and leader epochs, which a restore raises so that none is ever reused.
-fn without_epochs(value: &Value) -> Value {
+/// Strips the fields with these names, at any depth.
+fn without(value: &Value, names: &[&str]) -> Value {
     match value {
         Value::Object(fields) => fields
             .iter()
-            .filter(|(field, _)| !["leaderEpoch", "partitionEpoch"].contains(&field.as_str()))
-            .map(|(field, value)| (field.clone(), without_epochs(value)))
+            .filter(|(field, _)| !names.contains(&field.as_str()))
+            .map(|(field, value)| (field.clone(), without(value, names)))
             .collect(),
-        Value::Array(items) => items.iter().map(without_epochs).collect(),
+        Value::Array(items) => items.iter().map(|it| without(it, names)).collect(),
         other => other.clone(),
     }
 }

@@ -131,6 +131,8 @@ pub enum WaitReason {
     Stale,
     /// The broker is quarantined.
     Quarantined,
+    /// The broker's throttle is too low for its copies to finish, or would not limit them.
+    Throttle,
     /// Any other reason.
     #[default]
     #[serde(other)]

@@ -38,7 +38,7 @@ pub(crate) struct PlanFlags {
 pub(crate) struct Flags {
     #[command(flatten)]
     pub(crate) plan: PlanFlags,
-    /// Limit the copying to this many bytes per second per broker, for example 50MB or 1.5GiB/s.
+    /// Let each broker receive copies at this many bytes per second, for example 50MB or 1.5GiB/s.
     /// Defaults to the throttle of an unfinished job, if any.
     #[arg(long, value_name = "RATE", value_parser = units::rate)]
     pub(super) throttle: Option<u64>,

@@ -38,8 +38,8 @@ fn step(cluster: &Cluster, topic: &str, partition: u32, to: u32) -> Move {
 
 fn start(cluster: &mut Cluster, topic: &str, partition: u32, to: u32) -> Move {
     let step = step(cluster, topic, partition, to);
-    let cover = throttle::cover(&cluster.image, 5000, [&step]);
-    write(cluster, cover);
+    let start = throttle::start(&cluster.image, 5000, std::slice::from_ref(&step));
+    cluster.expect(Command::Transaction(start));
     cluster.expect(reassign(topic, partition, &[to]));
     step
 }
@@ -100,9 +100,9 @@ fn jobs_with(rates: &[u64], pending: &[Move]) -> Jobs {
 fn throttle_has_no_marks_at_level_8_and_goes_with_its_topic() {
     let mut cluster = cluster(8);
     start(&mut cluster, "a", 1, 2);
-    assert_eq!(lists(&cluster, "a"), ["1:1", "1:2"]);
+    assert_eq!(lists(&cluster, "a"), ["", "1:2"]);
     let found = [1, 2, 3].map(|id| rates(&cluster, id));
-    assert_eq!(found, [["5000"; 2], ["5000"; 2], [""; 2]]);
+    assert_eq!(found, [[""; 2], ["5000"; 2], [""; 2]]);
     cluster.expect(delete("a"));
     reconcile(&mut cluster, &jobs(&[5000]), GRACE_PERIOD);
     assert_eq!(throttle::rate(&cluster.image), Some(5000), "between waves");
@@ -116,7 +116,7 @@ fn marked_throttle_is_recorded_unchanged_and_removed_after_the_grace_period() {
     start(&mut cluster, "a", 0, 2);
     cluster.expect(Command::SetFeatureLevel(FeatureLevel(8)));
     reconcile(&mut cluster, &jobs(&[]), GRACE_PERIOD);
-    assert_eq!(Undo::all(&cluster.image).count(), 3);
+    assert_eq!(Undo::all(&cluster.image).count(), 2);
     cluster.set_isr("a", 0, &[1, 2]);
     reconcile(&mut cluster, &jobs(&[]), GRACE_PERIOD / 2);
     assert_eq!(lists(&cluster, "a")[1], "0:2,2147483647:103424251");
@@ -129,28 +129,35 @@ fn marked_throttle_is_recorded_unchanged_and_removed_after_the_grace_period() {
 fn throttle_that_a_user_edited_is_a_conflict_and_is_kept() {
     for mut cluster in LEVELS.map(cluster) {
         let moves = [start(&mut cluster, "a", 0, 2)];
-        cluster.expect(set("a", LISTS[0], "0:1,1:1"));
-        cluster.expect(set("brokers/1", RATES[0], "9000"));
+        cluster.expect(set("a", LISTS[0], "1:1"));
+        cluster.expect(set("brokers/2", RATES[0], "9000"));
         let (image, goal, none) = (&cluster.image, Goal::default(), jobs(&[]));
         let show = |rate: u64| format!("{rate}/s");
         let conflict = throttle::resolve(image, &none, Choice::Rate(1), &goal, &moves, show);
-        assert!(conflict.unwrap_err().message.contains("topic a, broker 1)"));
-        assert_eq!(throttle::cover(image, 1, &moves), []);
+        assert!(conflict.unwrap_err().message.contains("topic a, broker 2)"));
+        let mut other = goal.clone();
+        other.topics.push("a".to_owned());
+        let inherited =
+            throttle::resolve(image, &jobs(&[1]), Choice::Inherit, &other, &moves, show);
+        assert!(inherited.unwrap().check.unwrap().contains("would replace"));
+        let cover = throttle::cover(image, 1, &moves);
+        cluster.expect(Command::Transaction(cover));
+        assert_eq!(lists(&cluster, "a"), ["1:1", "0:2"]);
         cluster.set_isr("a", 0, &[1, 2]);
         reconcile(&mut cluster, &none, GRACE_PERIOD);
-        assert_eq!(throttle::foreign(&cluster.image), ["topic a", "broker 1"]);
-        assert_eq!([1, 2].map(|id| rates(&cluster, id)[0]), ["9000", ""]);
+        assert_eq!(throttle::foreign(&cluster.image), ["topic a", "broker 2"]);
+        assert_eq!([1, 2].map(|id| rates(&cluster, id)[0]), ["", "9000"]);
     }
 }
 
 #[test]
 fn rate_of_a_user_survives_a_write_that_was_decided_before_it() {
     let mut cluster = cluster(8);
-    let outdated = throttle::cover(&cluster.image, 5000, [&step(&cluster, "a", 0, 2)]);
-    cluster.expect(set("brokers/1", RATES[0], "9000"));
+    let outdated = throttle::start(&cluster.image, 5000, &[step(&cluster, "a", 0, 2)]).then;
+    cluster.expect(set("brokers/2", RATES[0], "9000"));
     write(&mut cluster, outdated);
     reconcile(&mut cluster, &jobs(&[]), Duration::ZERO);
-    assert_eq!(rates(&cluster, 1), ["9000", ""]);
+    assert_eq!(rates(&cluster, 2), ["9000", ""]);
 }
 
 #[test]
@@ -162,7 +169,7 @@ fn throttle_stays_ours_if_it_is_deleted_or_written_back() {
         let unset = configure(owner, ConfigAction::Delete, name, "");
         cluster.expect(Command::AlterConfigs(unset));
     }
-    assert_eq!(throttle::cover(&cluster.image, 5000, &moves).len(), 2);
+    assert_eq!(throttle::cover(&cluster.image, 5000, &moves).then.len(), 2);
 }
 
 #[test]
@@ -179,10 +186,10 @@ fn throttle_is_lifted_from_one_partition_of_a_topic() {
     for mut cluster in LEVELS.map(cluster) {
         let [first, second] = [0, 1].map(|number| start(&mut cluster, "a", number, 2));
         let lift = throttle::lift(&cluster.image, [&first]);
-        write(&mut cluster, lift);
+        write(&mut cluster, lift.then);
         assert!(lists(&cluster, "a")[1].starts_with("1:2"));
-        assert_eq!(throttle::lift(&cluster.image, [&first]), []);
-        assert_eq!(throttle::cover(&cluster.image, 5000, [&second]), []);
+        assert_eq!(throttle::lift(&cluster.image, [&first]).then, []);
+        assert_eq!(throttle::cover(&cluster.image, 5000, [&second]).then, []);
     }
 }
 
@@ -204,7 +211,7 @@ fn replaced_rate_is_shared_until_its_job_ends() {
             let release = throttle::release(&cluster.image, &jobs, ending);
             write(&mut cluster, release);
             assert_eq!(throttle::release(&cluster.image, &jobs, ending), []);
-            assert_eq!([1, 2, 3].map(|id| rates(&cluster, id)[0]), [rate; 3]);
+            assert_eq!([2, 3].map(|id| rates(&cluster, id)[0]), [rate; 2]);
         }
     }
 }
@@ -275,7 +282,7 @@ fn throttle_covers_every_copy_and_leaves_nothing_in_random_histories() {
                 let (to, [_, followers]) = (step.to[0].0, lists(&cluster, topic));
                 let pair = format!("{number}:{to}");
                 assert!(followers.split(',').any(|it| it == pair), "seed {seed}");
-                assert_eq!([1, to].map(|id| rates(&cluster, id)[0]), ["5000"; 2]);
+                assert_eq!(rates(&cluster, to)[0], "5000");
             }
         }
         for (topic, number, _) in running {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{conflicts, in_use, own_lists};
+use super::{foreign_among, in_use, involved, new_replicas, own_lists, withdraw};
 use crate::ids::PartitionId;
 use crate::image::Image;
 use crate::moves::{Goal, Jobs, Move};
@@ -58,6 +58,7 @@ pub fn resolve(
         return Ok(resolved);
     }
     let resumed = jobs.unfinished().find(|job| job.spec.goal == *goal);
+    let own = resumed.and_then(|job| job.spec.throttle);
     let (current, throttled) = (super::rate(image), throttled_partitions(image));
     let planned: BTreeSet<PartitionKey> = moves.iter().map(|step| step.partition).collect();
     let adopted = throttled.iter().filter(|key| {
@@ -79,7 +80,6 @@ pub fn resolve(
     match choice {
         Choice::Inherit => {
             let lowest = jobs.unfinished().filter_map(|job| job.spec.throttle).min();
-            let own = resumed.and_then(|job| job.spec.throttle);
             // A submission makes its rate the shared one, which must not change unasked.
             resolved.rate = current.or(own).or(lowest);
             resolved.note = resolved.rate.filter(|_| copies).map(|rate| {
@@ -89,6 +89,11 @@ pub fn resolve(
                     show(rate)
                 )
             });
+            if own.is_none() && resolved.rate.is_some() && !withdraw(image, moves).then.is_empty() {
+                let check = "the job would replace throttled replicas that another client has \
+                             listed for its topics; use --no-throttle to keep them";
+                resolved.check = Some(check.to_owned());
+            }
         }
         Choice::Unlimited => {
             resolved.check = current.filter(|_| adopted > 0).map(|rate| {
@@ -97,7 +102,7 @@ pub fn resolve(
             });
         }
         Choice::Rate(rate) => {
-            check_conflicts(image, rate, moves)?;
+            check_conflicts(image, rate, moves, own.is_some())?;
             resolved.rate = Some(rate);
             if let Some(old) = current.filter(|old| copies && *old != rate) {
                 let (old, new) = (show(old), show(rate));
@@ -124,8 +129,16 @@ fn throttled_partitions(image: &Image) -> BTreeSet<PartitionKey> {
     keys.collect()
 }
 
-fn check_conflicts(image: &Image, rate: u64, moves: &[Move]) -> Result<(), Rejection> {
-    let mut names = conflicts(image, moves);
+/// A job that `is_throttled` already shares its topics' lists, so only rates can conflict.
+fn check_conflicts(
+    image: &Image,
+    rate: u64,
+    moves: &[Move],
+    is_throttled: bool,
+) -> Result<(), Rejection> {
+    let needed = new_replicas(image, moves);
+    let topics = needed.keys().copied().filter(|_| !is_throttled);
+    let mut names = foreign_among(image, topics, involved(&needed));
     if names.is_empty() {
         return Ok(());
     }

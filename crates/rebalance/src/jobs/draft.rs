@@ -82,6 +82,12 @@ impl<'a> Draft<'a> {
         self.transaction.compare.push(unchanged(row));
     }
 
+    /// Adds the conditions of `first` to the write, and runs its operations before the others.
+    pub(super) fn prepend(&mut self, first: Transaction) {
+        self.transaction.compare.extend(first.compare);
+        self.transaction.then.splice(..0, first.then);
+    }
+
     pub(super) fn reassign(&mut self, row: &Partition, target: &[BrokerId]) {
         self.require(row);
         let alter = reassignment(row, target);

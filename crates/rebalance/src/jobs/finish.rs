@@ -1,7 +1,7 @@
 //! Ends a job that has no moves left: a last plan, the remaining elections, and the clean-up.
 
 use dmq_metadata::moves::{GoalKind, JobState};
-use dmq_metadata::{BrokerId, Command, Election, min_isr, throttle};
+use dmq_metadata::{Command, Election, Partition, min_isr, throttle};
 use uuid::Uuid;
 
 use super::draft::{Draft, counted, listed, name};
@@ -33,7 +33,25 @@ impl Draft<'_> {
         self.fail("the plan was not stored completely; submit it again".to_owned())
     }
 
+    /// Returns the error of a drain or demotion whose broker an administrator has put back to work.
+    pub(super) fn withdrawal(&self) -> Option<String> {
+        let (goal, image) = (&self.job.spec.goal, self.image);
+        let is_marked =
+            |id| image.is_cordoned(id) || (goal.kind == GoalKind::Demote && image.is_demoted(id));
+        let mut brokers = goal.brokers.iter().copied();
+        let id = brokers.find(|id| image.broker(*id).is_some() && !is_marked(*id))?;
+        Some(format!(
+            "broker {id} was uncordoned or registered again, so no more moves were started; run \
+             the command again to continue"
+        ))
+    }
+
     pub(super) fn conclude(mut self) -> Step {
+        if self.job.spec.goal.kind == GoalKind::Demote
+            && let Some(error) = self.withdrawal()
+        {
+            return self.fail(error);
+        }
         if self.needs_another_plan() {
             return self.plan();
         }
@@ -72,17 +90,24 @@ impl Draft<'_> {
     fn needs_another_plan(&self) -> bool {
         let (goal, progress) = (&self.job.spec.goal, &self.progress);
         let has_moved = progress.fruitless_plans == 0;
+        let image = self.image;
+        let covers = |row: &Partition| goal.covers(image, row);
+        let on_brokers = || image.partitions_on_any(&goal.brokers).into_iter();
         match goal.kind {
             GoalKind::File => false,
             // A broker may have returned, and a new plan avoids one that was cordoned.
             _ if progress.skipped + progress.rejected > 0 => has_moved,
-            // A topic can be created between the first plan and the cordon.
-            GoalKind::Drain if goal.is_partial() => has_moved,
-            GoalKind::Drain => goal
-                .brokers
-                .iter()
-                .any(|id| self.image.has_replicas_on(*id)),
-            _ => false,
+            GoalKind::Drain => on_brokers().any(|row| covers(row)),
+            GoalKind::Demote => on_brokers().any(|row| {
+                let first = row.preferred_leader();
+                first.is_some_and(|id| goal.brokers.contains(&id)) && covers(row)
+            }),
+            GoalKind::ReplicationFactor => image.partitions().any(|row| {
+                let counts = [row.original().len(), row.target().len()];
+                counts != [goal.replication_factor as usize; 2] && covers(row)
+            }),
+            // Only the planner can tell whether the cluster is balanced.
+            GoalKind::Rebalance | GoalKind::RebalanceLeaders => has_moved && progress.completed > 0,
         }
     }
 
@@ -106,13 +131,10 @@ impl Draft<'_> {
     fn demote(&mut self) -> Vec<String> {
         let (job, image, mut led) = (self.job, self.image, Vec::new());
         let goal = &job.spec.goal;
-        // If an administrator has undone a demotion, another job may be electing that broker.
-        let is_demoted =
-            |id: &BrokerId| goal.brokers.contains(id) && !image.accepts_leadership(*id);
         for row in image.partitions_on_any(&goal.brokers) {
             let Some(leader) = row
                 .leader
-                .filter(|id| is_demoted(id) && goal.covers(image, row))
+                .filter(|id| goal.brokers.contains(id) && goal.covers(image, row))
             else {
                 continue;
             };

@@ -50,7 +50,10 @@ pub fn submit(
         || image
             .moving_partitions()
             .any(|row| spec.goal.covers(image, row));
-    let rate = spec.throttle.filter(|_| copies);
+    let change = match spec.throttle {
+        Some(_) if !copies => Transaction::default(),
+        rate => change_throttle(image, resumed, rate),
+    };
     let cordons = cordons(&spec, image);
     let first = JobEdit {
         id,
@@ -62,7 +65,7 @@ pub fn submit(
     };
     let mut writes = load(jobs, first, &moves, cordons);
     if let Some(Command::EditMoveJob(first)) = writes.first_mut() {
-        first.transaction = replace_rate(image, rate);
+        first.transaction = change;
     }
     Ok((id, writes))
 }
@@ -71,8 +74,15 @@ pub fn submit(
 pub fn plan_again(job: &MoveJob, observed: Observed<'_>) -> Vec<Command> {
     let Observed { image, jobs, .. } = observed;
     let mut draft = Draft::new(job, observed);
+    let verifies_balance =
+        job.spec.goal.kind == GoalKind::Rebalance && !job.is_loading && job.pending_count() == 0;
+    let mut spec = job.spec.clone();
+    if verifies_balance && !job.progress.lacks_sizes {
+        // A plan that only counts replicas would undo what the job has achieved.
+        spec.accepted.retain(|it| *it != CheckKind::UnknownSizes);
+    }
     let plan = assess(image, jobs, observed.sizes, &PlanRequest::again(job));
-    let plan = match plan.and_then(|plan| check_accepted(&job.spec, &plan).map(|()| plan)) {
+    let plan = match plan.and_then(|plan| check_accepted(&spec, &plan).map(|()| plan)) {
         Ok(plan) => plan,
         Err(Rejection { message, .. }) => {
             draft.progress.error = Some(format!("failed to plan the remaining moves: {message}"));
@@ -99,12 +109,13 @@ pub fn plan_again(job: &MoveJob, observed: Observed<'_>) -> Vec<Command> {
     } else {
         Vec::new()
     };
-    load(
-        jobs,
-        draft.edit,
-        &pending(&job.spec, Some(job), &plan, image),
-        cordons,
-    )
+    // A rebalance that is done does not wait for the moves that others keep starting.
+    let moves = if verifies_balance && plan.moves.is_empty() {
+        Vec::new()
+    } else {
+        pending(&job.spec, Some(job), &plan, image)
+    };
+    load(jobs, draft.edit, &moves, cordons)
 }
 
 /// Pauses, resumes or cancels a job, whatever step it is taking.
@@ -125,7 +136,7 @@ pub fn set_throttle(job: &MoveJob, rate: Option<u64>, observed: Observed<'_>) ->
     let mut draft = Draft::new(job, observed);
     draft.edit.spec.insert(job.spec.clone()).throttle = rate;
     draft.progress.is_throttled &= rate.is_some();
-    draft.transaction = replace_rate(observed.image, rate);
+    draft.transaction = change_throttle(observed.image, Some(job), rate);
     draft.into_command()
 }
 
@@ -255,9 +266,13 @@ fn load(jobs: &Jobs, first: JobEdit, moves: &[Move], cordons: Vec<Command>) -> V
     .collect()
 }
 
-fn replace_rate(image: &Image, rate: Option<u64>) -> Transaction {
+fn change_throttle(image: &Image, job: Option<&MoveJob>, rate: Option<u64>) -> Transaction {
+    let Some(rate) = rate else {
+        let throttled = job.filter(|it| it.spec.throttle.is_some());
+        return throttle::withdraw(image, throttled.into_iter().flat_map(MoveJob::running));
+    };
     Transaction {
-        then: rate.map_or_else(Vec::new, |rate| throttle::replace_rate(image, rate)),
+        then: throttle::replace_rate(image, rate),
         ..Transaction::default()
     }
 }

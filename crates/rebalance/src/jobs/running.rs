@@ -97,6 +97,9 @@ impl Draft<'_> {
                 listed(&changed, count)
             ));
         }
+        if job.spec.throttle.is_some() && !self.edit.settle.is_empty() {
+            self.prepend(throttle::settle(image, &self.edit.settle));
+        }
         let has_settled = |topic: TopicId| self.edit.settle.iter().any(|key| key.0 == topic);
         (self.progress.grown).retain(|topic| !(has_settled(*topic) && is_even(image, *topic)));
     }
@@ -205,21 +208,20 @@ impl Draft<'_> {
     /// Gives the running moves the job's throttle.
     pub(super) fn throttle(&mut self) {
         let (job, image) = (self.job, self.image);
-        self.transaction.then = match job.spec.throttle {
+        self.transaction = match job.spec.throttle {
             Some(rate) => throttle::cover(image, rate, job.running()),
             None => throttle::lift(image, job.running()),
         };
         let count = self.transaction.then.len();
         if count > 0 {
-            if job.progress.is_throttled {
+            if job.progress.is_throttled && !throttle::is_covered(image, job.running()) {
                 self.note(format!(
                     "warning: another client removed the throttle of these moves, so it was set \
                      again. To lift it, change the throttle of job {}.",
                     job.id
                 ));
             }
-            self.transaction.then.truncate(BATCH_MAX);
-            self.progress.is_throttled = job.spec.throttle.is_some() && count <= BATCH_MAX;
+            self.progress.is_throttled = job.spec.throttle.is_some() && count < throttle::STEP_MAX;
         } else if job.spec.throttle.is_some()
             && let Some(first) = throttle::conflicts(image, job.running()).first()
         {

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use dmq_metadata::min_isr::{self, Guard};
 use dmq_metadata::moves::{GoalKind, Limits, Move};
-use dmq_metadata::{BrokerId, OPERATIONS_MAX, Partition, throttle};
+use dmq_metadata::{BrokerId, Image, OPERATIONS_MAX, Partition, throttle};
 
 use super::draft::{Draft, name, reassignment};
 use super::{BACKOFF_MS, BATCH_MAX, Reason, Step};
 use crate::disks::{DiskWait, Forecast};
 
-/// How many moves to one broker may fail the disk check before its others are passed over. This
+/// How many moves to one broker may have to wait for it before its others are passed over. This
 /// keeps a blocked job cheap.
 const ATTEMPTS_MAX: u32 = 200;
 /// How many pending moves a step visits while copies are running. The limit per broker often keeps
@@ -37,7 +37,7 @@ struct Wave<'a> {
     usage: Usage,
     guard: Guard<'a>,
     forecast: Forecast<'a>,
-    /// The failed disk checks, by target.
+    /// How many moves have to wait for each target.
     attempts: BTreeMap<BrokerId, u32>,
     /// An upper bound on the operations of the write.
     cost: usize,
@@ -45,7 +45,7 @@ struct Wave<'a> {
 
 /// Why a move stays pending.
 enum Obstacle {
-    /// Its partition no longer has the replicas that the goal was planned for.
+    /// Its partition or its brokers are no longer as the goal was planned for.
     Outdated,
     WriteIsFull,
     Wait(Reason),
@@ -104,8 +104,7 @@ impl Draft<'_> {
             return ahead.write();
         }
         if let Some(rate) = job.spec.throttle {
-            let first = throttle::cover(image, rate, job.running().chain(&self.edit.run));
-            self.transaction.then.splice(..0, first);
+            self.prepend(throttle::start(image, rate, &self.edit.run));
             self.progress.is_throttled = true;
         }
         if !self.edit.run.is_empty()
@@ -119,15 +118,17 @@ impl Draft<'_> {
                 self.require(row);
             }
         }
+        self.transaction.compare.truncate(OPERATIONS_MAX);
         self.write()
     }
 
-    /// A goal that has lacked space for too long looks for other brokers once, and then fails.
+    /// A goal that has waited too long for a target looks for other brokers, or else fails.
     fn wait(self, reason: Reason) -> Step {
         let is_stuck = self.job.spec.goal.kind != GoalKind::File
             && self.job.running().len() == 0
             && self.observed.now >= self.progress.active_at.after_ms(BACKOFF_MS);
         match reason {
+            Reason::Quarantined { .. } if is_stuck => self.plan(),
             Reason::Disk { .. } if is_stuck && self.progress.fruitless_plans == 0 => Step::Plan,
             Reason::Disk {
                 wait: DiskWait::Full { .. },
@@ -196,20 +197,48 @@ impl Wave<'_> {
                 .set_aside(key, "it has gained replicas since the plan was accepted");
             return Ok(());
         }
+        let unfit = unfit_leader(self.draft.image, row, &planned.to);
+        if unfit.is_some() && job.spec.goal.kind != GoalKind::File {
+            return Err(Obstacle::Outdated);
+        }
         if actual.copies() && !only_reorders {
             if !job.spec.accepts_lower_min_isr && self.guard.weakens(row, &planned.to) {
                 self.draft.set_aside(key, min_isr::WEAKENS);
                 return Ok(());
             }
+            self.check_targets(&actual, row)?;
             self.reserve(&actual, row)?;
         }
         let draft = &mut self.draft;
+        if let Some(id) = unfit.filter(|id| draft.image.is_demoted(*id)) {
+            draft.note(format!(
+                "warning: broker {id} is demoted, but the plan file makes it a preferred leader."
+            ));
+        }
         draft.reassign(row, &planned.to);
         let is_instant = after.reassignment.is_none() && draft.observed.jobs.running(key).is_none();
         if only_reorders || is_instant {
             draft.complete(planned, &after);
         } else {
             draft.run(planned, row);
+        }
+        Ok(())
+    }
+
+    /// Holds back a copy to a broker that is sick, or that would not throttle it.
+    fn check_targets(&mut self, copy: &Move, row: &Partition) -> Result<(), Obstacle> {
+        let (image, spec) = (self.draft.image, &self.draft.job.spec);
+        for broker in copy.added().filter(|id| !row.is_replica(*id)) {
+            let partition = name(image, copy.partition);
+            let reason = if image.is_quarantined(broker) {
+                Reason::Quarantined { partition, broker }
+            } else if spec.throttle.is_some() && !throttle::can_limit(image, broker) {
+                Reason::Unthrottled { partition, broker }
+            } else {
+                continue;
+            };
+            *self.attempts.entry(broker).or_default() += 1;
+            return Err(Obstacle::Wait(reason));
         }
         Ok(())
     }
@@ -276,6 +305,28 @@ impl Usage {
             }
         }
     }
+}
+
+/// Returns the demoted or cordoned broker that the move would make the preferred leader, if the
+/// planner would now choose another.
+fn unfit_leader(image: &Image, row: &Partition, to: &[BrokerId]) -> Option<BrokerId> {
+    let (&first, followers) = to.split_first()?;
+    if row.preferred_leader() == Some(first)
+        || !(image.is_demoted(first) || image.is_cordoned(first))
+    {
+        return None;
+    }
+    let is_fit =
+        |id| image.is_active(id) && image.accepts_replicas(id) && image.accepts_leadership(id);
+    let is_new = |id| !row.is_replica(id);
+    let has_alternative = if followers.is_empty() {
+        is_new(first) && image.brokers().any(|it| is_new(it.id) && is_fit(it.id))
+    } else {
+        followers
+            .iter()
+            .any(|&id| (is_new(id) || row.is_in_sync(id)) && is_fit(id))
+    };
+    has_alternative.then_some(first)
 }
 
 /// Returns the brokers that a copy loads: the new replicas, and the leader that they fetch from,

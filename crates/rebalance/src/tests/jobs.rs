@@ -1,7 +1,9 @@
 //! Runs jobs on a real image, as the controller does at feature levels 7 and 8.
 
+mod changes;
 mod examples;
 mod properties;
+mod throttles;
 
 use dmq_metadata::moves::{
     CheckKind, Goal, GoalKind, JobId, JobSpec, JobState, Jobs, Move, MoveJob,
@@ -58,6 +60,20 @@ fn file(moves: Vec<Move>) -> PlanRequest {
     let mut request = PlanRequest::new(Goal::file(&moves));
     request.moves = Some(moves);
     request
+}
+
+/// Returns a cluster with one topic, whose partitions are all on brokers 1 and 2.
+fn cluster(partitions: usize) -> Controller {
+    let rows: Vec<&[u32]> = vec![&[1, 2]; partitions];
+    Controller::new(8, &[&rows])
+}
+
+fn targets(rows: &[&[u32]]) -> PlanRequest {
+    let rows = (0..).zip(rows);
+    file(
+        rows.map(|(number, to)| Move::new(key(0, number), Vec::new(), ids(to)))
+            .collect(),
+    )
 }
 
 impl Controller {

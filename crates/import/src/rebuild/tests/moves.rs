@@ -39,10 +39,7 @@ fn moving() -> (Quorum, Image) {
     quorum.set("single", MIN_INSYNC_REPLICAS, "3");
     quorum.set("orders", MIN_INSYNC_REPLICAS, "1");
     let before = quorum.image.clone();
-    let mut start = Transaction {
-        then: throttle::cover(&before, 5000, [&step]),
-        ..Transaction::default()
-    };
+    let mut start = throttle::start(&before, 5000, std::slice::from_ref(&step));
     start.then.push(reassign(step.to));
     min_isr::keep_writable(&before, &mut start).unwrap();
     quorum.run(Command::Transaction(start));
@@ -64,10 +61,7 @@ fn lowered_minimum_is_restored_from_the_backup_or_reported_until_it_is_set() {
         };
         let Rebuilt { cluster, report } = sources.run().unwrap();
         assert_eq!(report.contains("has ended: single"), !is_known, "{report}");
-        assert!(
-            report.contains("topic single, broker 1, broker 2"),
-            "{report}"
-        );
+        assert!(report.contains("topic single, broker 2"), "{report}");
         let mut rebuilt = Quorum::restored(cluster.image);
         rebuilt.run(reassign(Vec::new()).into());
         for transaction in min_isr::due(&rebuilt.image) {

@@ -5,20 +5,6 @@ use dmq_metadata::{LogIndex, SetCordon, SetQuarantine, start_new_history_at, thr
 
 use super::*;
 
-/// Returns a cluster with one topic, whose partitions are all on brokers 1 and 2.
-fn cluster(partitions: usize) -> Controller {
-    let rows: Vec<&[u32]> = vec![&[1, 2]; partitions];
-    Controller::new(8, &[&rows])
-}
-
-fn targets(rows: &[&[u32]]) -> PlanRequest {
-    let rows = (0..).zip(rows);
-    file(
-        rows.map(|(number, to)| Move::new(key(0, number), Vec::new(), ids(to)))
-            .collect(),
-    )
-}
-
 #[test]
 fn wave_does_not_start_after_another_client_cancelled_a_move() {
     let mut it = cluster(3);
@@ -284,16 +270,15 @@ fn job_warns_when_another_client_replaces_its_throttle() {
     it.run(id);
     let warnings = it.job(id).progress.warnings.concat();
     assert!(warnings.contains("a throttle on broker 3"), "{warnings}");
+    assert_eq!(throttle::rate_of_job(&it.image, it.job(id)), Some(9000));
 }
 
 #[test]
-fn drain_gives_up_if_its_moves_keep_being_undone() {
+fn goal_gives_up_if_its_moves_keep_being_undone() {
     let mut it = cluster(1);
-    let id = it.submit(&request(GoalKind::Drain, &[1]), 1);
-    it.apply(Command::SetCordon(SetCordon {
-        broker_id: BrokerId(1),
-        cordoned: false,
-    }));
+    let mut asked = request(GoalKind::ReplicationFactor, &[]);
+    asked.goal.replication_factor = 3;
+    let id = it.submit(&asked, 1);
     for _ in 0..=20 {
         assert_eq!(it.run(id), Some(Reason::Copies));
         it.catch_up(key(0, 0));

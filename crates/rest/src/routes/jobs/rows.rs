@@ -84,9 +84,7 @@ fn summary(app: &App, image: &Image, job: &MoveJob) -> Job {
         (row.copy.bytes, row.copy.copied_bytes, row.throttle) = (bytes, bytes, spec.throttle);
         row.finished_at_ms = Some(job.updated_at.0.unsigned_abs());
     } else {
-        row.throttle = spec
-            .throttle
-            .map(|own| throttle::rate(image).unwrap_or(own));
+        row.throttle = throttle::rate_of_job(image, job);
         let reason = job
             .is_stale
             .then_some(Ok(Reason::Stale))
@@ -142,6 +140,8 @@ fn to_wait(reason: Result<Reason, String>) -> Option<JobWait> {
         Reason::Stale => (WaitReason::Stale, None),
         Reason::Held => (WaitReason::Held, None),
         Reason::OtherJob { .. } => (WaitReason::OtherJob, None),
+        Reason::Quarantined { broker, .. } => (WaitReason::Quarantined, Some(broker.0)),
+        Reason::Unthrottled { broker, .. } => (WaitReason::Throttle, Some(broker.0)),
         Reason::Backoff { .. } => (WaitReason::Disk, None),
         Reason::Disk { wait, .. } => match wait {
             DiskWait::Full { broker, .. } => (WaitReason::Disk, Some(broker.0)),
