@@ -30,4 +30,5 @@ mod secure;
 mod sized_moves;
 mod sizes;
 mod soak;
+mod throttles;
 mod users;

@@ -66,6 +66,8 @@ pub(super) fn assess(app: &App, image: &Image, counts: Option<StateCounts>) -> B
         .extend(denial.map(|it| BrokerProblem::new(it, "")));
     let findings = app.health.findings.borrow().clone();
     sick_brokers::assess(&mut health, image, &findings);
+    let starved = unfinished::starved_copies(image, &app.sizes.latest_copies());
+    health.problems.extend(starved);
     let (jobs, now_ms) = (jobs::rows(app, image), now().0.unsigned_abs());
     health.warnings.extend(unfinished::warnings(&jobs, now_ms));
     health

@@ -1,5 +1,5 @@
-//! What the verdict says about jobs, cordons and throttles. None of it affects clients, so it never
-//! makes the cluster unhealthy.
+//! What the verdict says about jobs, cordons and throttles. Only a copy that cannot finish makes the
+//! cluster unhealthy.
 
 use dmq_api::rest::broker_health::BrokerProblem;
 use dmq_api::rest::broker_health::FindingKind::Moves;
@@ -7,9 +7,23 @@ use dmq_api::rest::jobs::{Job, JobState};
 use dmq_api::rest::progress::WaitReason;
 use dmq_api::rest::sizes::ByteSize;
 use dmq_metadata::{Image, throttle};
+use dmq_runtime::sizes::Copies;
+
+use super::progress::describe_shortfall;
 
 /// A finished job cannot be dismissed, so its failure expires.
 const FAILURE_REPORTED_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// Reports the copies that their throttle keeps from finishing.
+pub(super) fn starved_copies(image: &Image, copies: &Copies) -> Vec<BrokerProblem> {
+    let problems = copies.shortfalls(image).into_iter().map(|it| {
+        let message = describe_shortfall(image, &it).message;
+        Moves
+            .finding(message, "reassignments list")
+            .about("broker", it.broker)
+    });
+    problems.collect()
+}
 
 /// Reports the jobs that need an administrator. `jobs` has the newest first.
 pub(super) fn warnings(jobs: &[Job], now_ms: u64) -> Vec<BrokerProblem> {
@@ -27,7 +41,9 @@ pub(super) fn warnings(jobs: &[Job], now_ms: u64) -> Vec<BrokerProblem> {
             }
             None => job.waiting_for.iter().find_map(|it| match it.reason {
                 WaitReason::Disk => Some(format!("needs disk space: {}", it.message)),
-                WaitReason::Other => Some(format!("is stalled: {}", it.message)),
+                WaitReason::Throttle | WaitReason::Other => {
+                    Some(format!("is stalled: {}", it.message))
+                }
                 _ => None,
             })?,
         };

@@ -128,7 +128,7 @@ impl Cluster {
         BrokerSession { broker_id, epoch }
     }
 
-    fn commit(&mut self, command: Command) {
+    pub(super) fn commit(&mut self, command: Command) {
         let envelope = CommandRequest::own(command).into_envelope(0);
         let index = self.image.index().next();
         let applied = dmq_metadata::apply(&mut self.image, index, &envelope);

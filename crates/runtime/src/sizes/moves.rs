@@ -1,5 +1,7 @@
 //! Follows the reassignments from one observation to the next, for their ages and rates.
 
+mod shortfall;
+
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -7,6 +9,8 @@ use std::time::{Duration, Instant};
 use dmq_api::rest::progress::CopyProgress;
 use dmq_metadata::{BrokerId, Image, Partition, PartitionKey};
 
+pub use self::shortfall::Shortfall;
+use self::shortfall::Writes;
 use super::Snapshot;
 
 /// How long an observation keeps most of its weight. Kafka's throttle averages over 11 seconds,
@@ -45,6 +49,7 @@ struct Move {
     since: Instant,
     last: Last,
     meter: Meter,
+    writes: Writes,
 }
 
 /// What the next sample of a move is compared with.
@@ -154,11 +159,14 @@ impl Moves {
                     Last::Unknown
                 },
                 meter: Meter::default(),
+                writes: Writes::default(),
             });
             if let Some(sizes) = sizes {
                 total.add(it.advance(measure(sizes, partition), elapsed));
+                it.writes.advance(sizes, partition, elapsed);
             } else {
                 (it.last, it.meter) = (Last::Unknown, Meter::default());
+                it.writes = Writes::default();
             }
             moves.insert(partition.key(), it);
         }

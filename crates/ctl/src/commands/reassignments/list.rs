@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use dmq_api::rest::health::PartitionStatus;
-use dmq_api::rest::progress::{CopyProgress, MoveProgress, Progress, Wait};
+use dmq_api::rest::progress::{CopyProgress, MoveProgress, Progress, Wait, WaitReason};
 use serde::Serialize;
 
 use crate::commands::{jobs, partitions};
@@ -44,6 +44,12 @@ pub(super) async fn run(connection: &Connection, format: Format) -> anyhow::Resu
         } else if let Some(text) = describe(&progress.copy) {
             let count = counted(progress.moving_partitions, "move");
             print_stderr(&format!("{count} in progress; copied {text}"));
+        }
+    }
+    // The table has the other waits.
+    for wait in &progress.waiting_for {
+        if wait.reason == WaitReason::Throttle {
+            print_stderr(&format!("warning: {}", wait.message));
         }
     }
     jobs::print_remedies(&progress.waiting_for);

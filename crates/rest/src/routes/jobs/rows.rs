@@ -119,7 +119,7 @@ fn add_moves(row: &mut Job, app: &App, image: &Image, job: &MoveJob) {
         row.copy.remaining_ms = None;
     }
     row.unknown_reason = copies.sizes.unknown_reason().map(str::to_owned);
-    row.waiting_for.extend(group_waits(image, &moving));
+    row.waiting_for.extend(group_waits(image, copies, &moving));
     let first = moving.into_iter().take(MOVES_MAX);
     row.moves = first
         .map(|it| describe(image, copies, it, Some(job)))

@@ -1,5 +1,10 @@
 //! Observes moves from broker 1 to broker 2, once per simulated second.
 
+use dmq_metadata::throttle::{LISTS, Side};
+use dmq_metadata::{
+    AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, Scope, TopicRef,
+};
+
 use super::*;
 use crate::sizes::Report;
 use crate::sizes::fixture::{Cluster, key};
@@ -33,6 +38,27 @@ impl Test {
     fn observe(&mut self, partition: u32, leader: u64, copied: u64) -> CopyProgress {
         let report = |bytes| Report::new(vec![(key(partition), bytes)], None);
         self.observe_reports(report(leader), report(copied))
+    }
+
+    fn throttle(&mut self, side: Side, broker: u32, rate: u64) {
+        let topic = ConfigResource::Topic(TopicRef::Id(key(0).0));
+        let scope = ConfigResource::Scope(Scope::Broker(Some(BrokerId(broker))));
+        for (resource, name, value) in [
+            (
+                topic,
+                LISTS[side as usize],
+                format!("0:{broker},1:{broker}"),
+            ),
+            (scope, side.rate_config(), rate.to_string()),
+        ] {
+            let edits = vec![ConfigEdit {
+                name: name.to_owned(),
+                action: ConfigAction::Set,
+                value,
+            }];
+            self.cluster
+                .commit(Command::AlterConfigs(AlterConfigs { resource, edits }));
+        }
     }
 
     fn observe_reports(&mut self, leader: Report, target: Report) -> CopyProgress {
@@ -196,4 +222,26 @@ fn sum_has_the_rate_of_its_own_moves_and_never_ends_before_one() {
         (Some(165 * MB), Some(15 * MB))
     );
     assert_near(job.remaining_ms, 150_000, 1);
+}
+
+#[test]
+fn throttle_below_the_sustained_writes_of_its_copies_is_a_shortfall() {
+    // Two partitions are throttled, and the leader sends each to two brokers.
+    for (side, broker, needed) in [(Side::Follower, 2, 2 * MB), (Side::Leader, 1, 4 * MB)] {
+        let mut test = Test::new();
+        (0..3).for_each(|number| test.cluster.reassign(number, &[2, 3]));
+        test.throttle(side, broker, needed * 9 / 10);
+        for second in 1..=60 {
+            // Retention keeps the logs from growing in the long run.
+            let report = |bytes| Report::new((0..3).map(|it| (key(it), bytes)).collect(), None);
+            test.observe_reports(report((100 + second % 10) * MB), report(0));
+            assert!(second > 20 || test.copies.shortfalls(&test.cluster.image).is_empty());
+        }
+        let found = test.copies.shortfalls(&test.cluster.image);
+        assert_eq!(found.len(), 1);
+        assert_eq!(found[0].partitions, [key(0), key(1)]);
+        assert_near(Some(found[0].needed), needed, 1);
+        test.throttle(side, broker, needed * 11 / 10);
+        assert_eq!(test.copies.shortfalls(&test.cluster.image), []);
+    }
 }
