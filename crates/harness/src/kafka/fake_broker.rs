@@ -1,11 +1,15 @@
 //! A broker that stores no records, for tests that need more brokers or requests than JVMs allow.
 
+use std::net::Ipv4Addr;
+use std::sync::LazyLock;
+
 use anyhow::{Context as _, ensure};
 use kafka_protocol::messages::broker_registration_request::{Feature, Listener};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use kafka_protocol::messages::{
     BrokerHeartbeatRequest, BrokerId, BrokerRegistrationRequest, FetchRequest, FetchResponse,
 };
+use tokio::net::TcpSocket;
 use uuid::Uuid;
 
 use super::{CLUSTER_ID, Connection};
@@ -29,6 +33,17 @@ pub struct FakeBroker {
 }
 
 impl FakeBroker {
+    /// Returns a loopback port that this process holds without listening, or 0 if none is free. The
+    /// controller dials what a broker registers, so a fake must not name another program's port.
+    pub fn closed_port() -> u16 {
+        static HELD: LazyLock<std::io::Result<(u16, TcpSocket)>> = LazyLock::new(|| {
+            let socket = TcpSocket::new_v4()?;
+            socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
+            Ok((socket.local_addr()?.port(), socket))
+        });
+        HELD.as_ref().map_or(0, |(port, _)| *port)
+    }
+
     /// Connects without sending anything.
     pub async fn connect_only(port: u16, id: i32) -> anyhow::Result<Self> {
         Ok(Self {
@@ -102,7 +117,7 @@ impl FakeBroker {
         let listener = Listener::default()
             .with_name("PLAINTEXT".into())
             .with_host("127.0.0.1".into())
-            .with_port(9092);
+            .with_port(Self::closed_port());
         BrokerRegistrationRequest::default()
             .with_broker_id(BrokerId(id))
             .with_cluster_id(CLUSTER_ID.into())

@@ -28,7 +28,10 @@ use super::{Connection, FakeBroker};
 pub struct FakeReplicas {
     id: i32,
     epoch: i64,
-    port: u16,
+    /// The port that it registers. Another broker's port has the effect of a stale DNS record.
+    pub port: u16,
+    /// Kafka's ID of the security protocol that it registers. It serves only plaintext, which is 0.
+    pub security_protocol: i16,
     directory: Uuid,
     _server: JoinSet<()>,
 }
@@ -49,13 +52,14 @@ impl FakeReplicas {
         let (port, mut server) = (listener.local_addr()?.port(), JoinSet::new());
         server.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(serve(stream, log_end, is_full));
+                tokio::spawn(serve(stream, id, log_end, is_full));
             }
         });
         Ok(Self {
             id,
             epoch: -1,
             port,
+            security_protocol: 0,
             directory: Uuid::new_v4(),
             _server: server,
         })
@@ -65,6 +69,7 @@ impl FakeReplicas {
     pub async fn register(&mut self, controller: u16) -> anyhow::Result<()> {
         let mut request = FakeBroker::registration(self.id, 27).with_log_dirs(vec![self.directory]);
         request.listeners[0].port = self.port;
+        request.listeners[0].security_protocol = self.security_protocol;
         let mut broker = FakeBroker::connect(controller, self.id).await?;
         let response = broker.connection.send(&request, 4).await?;
         ensure!(response.error_code == 0, "{response:?}");
@@ -108,13 +113,14 @@ impl FakeReplicas {
 }
 
 /// Closes the connection on a request for sizes, unless the disk is full.
-async fn serve(mut stream: TcpStream, log_end: i64, is_full: bool) -> anyhow::Result<()> {
+async fn serve(mut stream: TcpStream, id: i32, log_end: i64, is_full: bool) -> anyhow::Result<()> {
     stream.set_nodelay(true)?;
     loop {
         let mut frame = vec![0; usize::try_from(stream.read_u32().await?)?];
         stream.read_exact(&mut frame).await?;
         let key = i16::from_be_bytes(*frame.first_chunk().context("empty request")?);
         let response = match key {
+            ApiVersionsRequest::KEY if frame.get(2..4) == Some(&[0, 5]) => identify(&frame, id)?,
             ApiVersionsRequest::KEY => respond(&frame, |_: ApiVersionsRequest| versions())?,
             ListOffsetsRequest::KEY => {
                 respond(&frame, |it: ListOffsetsRequest| offsets(it, log_end))?
@@ -147,6 +153,20 @@ fn respond<R: Request>(
         .with_correlation_id(header.correlation_id)
         .encode(&mut bytes, header_version)?;
     handle(R::decode(&mut frame, version)?).encode(&mut bytes, version)?;
+    let length = i32::try_from(bytes.len())?.to_be_bytes();
+    Ok([length.as_slice(), &bytes].concat())
+}
+
+/// Responds to version 5 of `ApiVersions`, which the library lacks. It ends with a broker ID and tags.
+fn identify(frame: &[u8], id: i32) -> anyhow::Result<Vec<u8>> {
+    let is_meant = frame.ends_with(&[&id.to_be_bytes()[..], &[0]].concat());
+    let error = if is_meant {
+        0
+    } else {
+        ResponseError::RebootstrapRequired.code()
+    };
+    let mut bytes = frame.get(4..8).context("no correlation ID")?.to_vec();
+    versions().with_error_code(error).encode(&mut bytes, 4)?;
     let length = i32::try_from(bytes.len())?.to_be_bytes();
     Ok([length.as_slice(), &bytes].concat())
 }
