@@ -761,3 +761,38 @@ async fn acls_do_not_close_the_cluster_to_brokers_that_are_not_super_users() -> 
         ],
     )
 }
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn acl_that_closes_open_resources_gets_a_warning() -> anyhow::Result<()> {
+    let options = QuorumOptions::of(1).with("kafka.super-users", "User:broker");
+    let options = options.with("kafka.allow-everyone-if-no-acl-found", "true");
+    let mut quorum = Quorum::start(&options.with_kafka()).await?;
+    let open = Shell::new(&url(&mut quorum, 1)?)?;
+    let (_quorum, strict) = kafka_quorum(Some("User:broker")).await?;
+    for (shell, flags, warns) in [
+        (&open, "User:a --topic pay --dry-run", true),
+        (&open, "User:a --topic pay", true),
+        (&open, "User:b --topic pay", false),
+        (
+            &open,
+            "User:b --topic pay --resource-pattern-type prefixed",
+            true,
+        ),
+        (&open, "User:b --topic payments", false),
+        (&open, "'User:*' --topic public", false),
+        (&open, "User:c --topic '*' --operation read", true),
+        (&open, "User:c --topic other", false),
+        (&open, "User:c --cluster", true),
+        (&strict, "User:a --topic pay", false),
+        (&strict, "User:a --topic '*'", true),
+    ] {
+        let printed = shell.exits(0, &format!("dmqctl acls add --allow-principal {flags}"))?;
+        assert_eq!(
+            printed.contains("this change closes"),
+            warns,
+            "{flags}: {printed}"
+        );
+    }
+    Ok(())
+}

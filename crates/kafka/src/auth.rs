@@ -17,6 +17,7 @@ use ring::hmac;
 
 pub(crate) use self::envelope::forwarded_client;
 pub(crate) use self::host::is_subnet;
+pub use self::rules::{ANY_RESOURCE, Resources, closed_by};
 use crate::failure::Failure;
 
 /// The principal of a client that has not authenticated.

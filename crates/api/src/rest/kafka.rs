@@ -213,6 +213,25 @@ pub struct AlterAclsResponse {
     pub authorizer_enabled: bool,
 }
 
+/// Response to `PATCH /kafka/acls`, with the change's effects on other clients.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct AclChangeReport {
+    /// What has changed.
+    #[serde(flatten)]
+    pub change: AlterAclsResponse,
+    /// Names the resources that may have been open to everyone until now. Omitted if empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+impl AclChangeReport {
+    /// Creates a report.
+    pub fn new(change: AlterAclsResponse, warnings: Vec<String>) -> Self {
+        Self { change, warnings }
+    }
+}
+
 /// Query parameters of `GET /kafka/quotas`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]

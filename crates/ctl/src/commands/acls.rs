@@ -6,7 +6,8 @@ mod resources;
 
 use anyhow::ensure;
 use clap::Subcommand;
-use dmq_api::rest::kafka::{AlterAclsRequest, KafkaAcl, KafkaAclList};
+use dmq_api::rest::kafka::{AclChangeReport, AlterAclsRequest, KafkaAcl, KafkaAclList};
+use http::Method;
 
 use self::entries::Entries;
 use self::lists::Names;
@@ -86,8 +87,12 @@ impl Change {
             create: Some(acls.clone()),
             delete: None,
         };
-        let sent = connection.client.alter_kafka_acls(&request, self.dry_run);
-        let added = sent.await?.body.changed;
+        let path = format!("/kafka/acls?validateOnly={}", self.dry_run);
+        let sent = connection
+            .client
+            .write(Method::PATCH, &path, Some(&request));
+        let report: AclChangeReport = sent.await?.body;
+        let added = report.change.changed;
         let existing = acls.len().saturating_sub(usize::try_from(added)?);
         show(&acls, format)?;
         let verb = if self.dry_run { "Would add" } else { "Added" };
@@ -95,6 +100,9 @@ impl Change {
             "{verb} {}; {existing} already existed.",
             counted(added, "ACL")
         ));
+        for warning in report.warnings {
+            print_stderr(&format!("warning: {warning}."));
+        }
         Ok(())
     }
 

@@ -1,12 +1,14 @@
 //! Evaluates ACLs as Kafka's `StandardAuthorizer` does.
 
+use std::collections::BTreeSet;
+
 use dmq_metadata::Image;
 use dmq_metadata::kafka::{Acl, AclOperation, PatternType, Permission, ResourceType};
 
 use super::{Client, host};
 
 /// As a literal resource name, this matches every resource of its type.
-const ANY_RESOURCE: &str = "*";
+pub const ANY_RESOURCE: &str = "*";
 /// Matches principals of every type.
 const ANY_PRINCIPAL: &str = "User:*";
 
@@ -30,6 +32,33 @@ pub(super) fn decide(
         verdict = Some(applies || verdict == Some(true));
     }
     verdict
+}
+
+/// The resources that an ACL applies to.
+pub type Resources<'a> = (ResourceType, PatternType, &'a str);
+
+/// Returns the patterns among `created` that give a resource its first ACL, without allowing
+/// everyone everything. Where resources without ACLs are open, these lock clients out.
+pub fn closed_by<'a>(created: &'a [Acl], image: &Image) -> BTreeSet<Resources<'a>> {
+    let resources = |acl: &'a Acl| (acl.resource_type, acl.pattern, acl.resource_name.as_str());
+    let mut closed: BTreeSet<Resources<'a>> = created.iter().map(resources).collect();
+    for acl in created {
+        let allows_all = acl.permission == Permission::Allow && acl.operation == AclOperation::All;
+        if allows_all && acl.principal == ANY_PRINCIPAL && acl.host == "*" {
+            closed.remove(&resources(acl));
+        }
+    }
+    closed.retain(|&(kind, pattern, name)| {
+        // An ACL on one name leaves the rest of that prefix open.
+        let is_as_wide = |(other, text): &(PatternType, &str)| {
+            pattern == PatternType::Literal
+                || *other == PatternType::Prefixed
+                || *text == ANY_RESOURCE
+        };
+        let mut wider = patterns(image, kind, name).filter(is_as_wide);
+        wider.all(|(other, text)| image.acls_on(kind, other, text).next().is_none())
+    });
+    closed
 }
 
 /// Lists the patterns that match the name, so that the ACLs of other resources are never read. The

@@ -6,12 +6,13 @@ use std::fmt::Display;
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::kafka::{
-    AlterAclsRequest, AlterAclsResponse, AlterQuotasRequest, AlterQuotasResponse, KafkaAcl,
+    AclChangeReport, AlterAclsRequest, AlterAclsResponse, AlterQuotasRequest, AlterQuotasResponse,
+    KafkaAcl,
 };
 use dmq_api::rest::query::{Consistency, TryWriteQuery};
 use dmq_api::rest::topics::ConfigValue;
 use dmq_api::status::Code;
-use dmq_kafka::auth::Policy;
+use dmq_kafka::auth::{ANY_RESOURCE, Policy, closed_by};
 use dmq_kafka::check_acl_host;
 use dmq_metadata::kafka::{
     Acl, AclOperation, EntityName, PatternType, Permission, Quota, QuotaEntity, QuotaKey,
@@ -25,6 +26,8 @@ use crate::openapi::{AuthErrors, IdempotencyKey, WriteErrors};
 use crate::routes::submit::submit_or_dry_run;
 use crate::state::App;
 
+const NAMED_RESOURCES_MAX: usize = 10;
+
 /// Creates and deletes Kafka ACLs atomically.
 ///
 /// The first ACL requires `kafka.super-users`, because it turns on the authorizer.
@@ -33,7 +36,7 @@ use crate::state::App;
     request_body = AlterAclsRequest, security(("adminToken" = [])),
     params(TryWriteQuery, IdempotencyKey),
     responses(
-        (status = 200, description = "The ACLs were updated", body = AlterAclsResponse),
+        (status = 200, description = "The ACLs were updated", body = AclChangeReport),
         AuthErrors,
         (status = 422, description = "An ACL is invalid, the first ACL would lock out the brokers, or the cluster does not serve Kafka"),
         WriteErrors,
@@ -55,11 +58,15 @@ pub(super) async fn alter_acls(
     check_creations(&alter.create, &policy, &view.image)?;
     let authorizer_enabled =
         !alter.create.is_empty() || policy.is_enabled_without(&alter.delete, &view.image);
-    let show = |reply: &Reply| match reply {
-        Reply::KafkaUpdated(changed) => Some(AlterAclsResponse {
-            changed: *changed,
-            authorizer_enabled,
-        }),
+    let warnings = Vec::from_iter(lockout_warning(&alter.create, &policy, &view.image));
+    let show = |reply: &Reply| match *reply {
+        Reply::KafkaUpdated(changed) => {
+            let change = AlterAclsResponse {
+                changed,
+                authorizer_enabled,
+            };
+            Some(AclChangeReport::new(change, warnings))
+        }
         _ => None,
     };
     submit_or_dry_run(&app, &write, Command::AlterAcls(alter), show).await
@@ -156,6 +163,33 @@ fn could_lock_out_brokers(acls: &[Acl], policy: &Policy, image: &Image) -> bool 
         policy.allow_if_no_acl && acls.iter().any(is_on_cluster) && !image.acls().any(is_on_cluster)
     };
     policy.super_users.is_empty() && (!image.has_acls() || closes_cluster())
+}
+
+/// The brokers have a setting of their own, which may differ from this node's. A wildcard could stop
+/// all their clients, so it gets a warning either way.
+fn lockout_warning(acls: &[Acl], policy: &Policy, image: &Image) -> Option<String> {
+    let mut closed = closed_by(acls, image);
+    closed.retain(|(_, _, name)| policy.allow_if_no_acl || *name == ANY_RESOURCE);
+    let named = closed.iter().take(NAMED_RESOURCES_MAX);
+    let mut named: Vec<String> = named
+        .map(|(kind, pattern, name)| format!("{pattern} {kind} '{name}'"))
+        .collect();
+    if closed.len() > NAMED_RESOURCES_MAX {
+        named.push(format!("and {} more", closed.len() - NAMED_RESOURCES_MAX));
+    }
+    let condition = if policy.allow_if_no_acl {
+        "because kafka.allow-everyone-if-no-acl-found is true"
+    } else {
+        "if the brokers have allow.everyone.if.no.acl.found=true"
+    };
+    (!closed.is_empty()).then(|| {
+        format!(
+            "{condition}, resources without ACLs are open to everyone, and this change closes those \
+             that match {}. Their other clients are denied until they have ACLs too, or you remove \
+             these",
+            named.join(", ")
+        )
+    })
 }
 
 fn parse_quotas(body: &AlterQuotasRequest) -> Result<QuotaUpdate, ApiError> {
