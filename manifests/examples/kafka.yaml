@@ -24,10 +24,6 @@ spec:
   config:
     # Gives new topics three replicas. It is the controller that applies this default.
     kafka.initial-replication-factor: "3"
-    # The controller asks the brokers for partition sizes and free space on this listener of theirs.
-    # The protocol would otherwise be SSL, like that of the controller listener.
-    kafka.sizes.listener: PLAINTEXT
-    kafka.sizes.security-protocol: PLAINTEXT
   pod:
     # Brokers are fenced if the controller is starved of CPU or evicted. The memory limit also sets
     # the state budget; see docs/reference/limits.md.

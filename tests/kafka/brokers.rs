@@ -59,7 +59,9 @@ async fn acknowledged_records_survive_controller_and_broker_faults() -> anyhow::
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn drain_and_rebalance_lose_no_record_and_keep_the_minimum_isr() -> anyhow::Result<()> {
-    let cluster = Cluster::new(Quorum::start(&QuorumOptions::default().with_kafka()).await?)?;
+    // These steps expect plans by replica counts. `sized_moves` has plans by bytes.
+    let options = QuorumOptions::default().with("kafka.brokers.connect", "false");
+    let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;
         cluster.start_brokers().await?;
@@ -154,9 +156,6 @@ async fn wiped_quorum_holds_an_old_broker_that_is_behind() -> anyhow::Result<()>
 async fn rebuild_after_losing_every_node_loses_no_record_and_restarts_no_broker()
 -> anyhow::Result<()> {
     let options = QuorumOptions::default().with("kafka.super-users", "User:ANONYMOUS");
-    // A paused broker must stay a valid target for a move until its session expires. The soak test
-    // has rebuilds during a quarantine.
-    let options = options.with("kafka.quarantine", "report");
     let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         let workstation = rebuild::start(cluster).await?;

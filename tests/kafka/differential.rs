@@ -40,6 +40,8 @@ async fn compare(allow_if_no_acl: &str, seeds: Seeds) -> anyhow::Result<()> {
     let page = std::fs::read_to_string(PAGE).with_context(|| format!("failed to read {PAGE}"))?;
     let options = QuorumOptions::of(1)
         .with_kafka()
+        // These brokers have no logs to compare, and each step must end in KRaft's state.
+        .with("kafka.brokers.connect", "false")
         .with("kafka.super-users", differential::SUPER_USERS)
         .with("kafka.allow-everyone-if-no-acl-found", allow_if_no_acl)
         .with_long_sessions();

@@ -19,8 +19,8 @@ pub(crate) const REBALANCE_ADVICE: &str = "and a rebalance";
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn failed_directory_is_named_and_a_rebalance_replaces_its_replicas() -> anyhow::Result<()> {
     let options = QuorumOptions::of(3).with_kafka().with_long_sessions();
-    let options = options.with("kafka.sizes.listener", "PLAINTEXT");
-    let options = options.with("kafka.sizes.interval-ms", "1000");
+    let options = options.with("kafka.brokers.listener", "PLAINTEXT");
+    let options = options.with("kafka.brokers.interval-ms", "1000");
     let cluster = Cluster::new(Quorum::start(&options).await?)?;
     Box::pin(cluster.test(fail_and_rebalance)).await
 }

@@ -5,6 +5,7 @@ mod brokers;
 mod certificates;
 mod clients;
 mod cluster;
+mod connection;
 mod cordons;
 mod crashes;
 mod defaults;

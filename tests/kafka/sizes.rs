@@ -37,9 +37,9 @@ const KEYS: [&str; 9] = [
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn sizes_match_the_files_on_every_node_and_after_a_failover() -> anyhow::Result<()> {
     let options = QuorumOptions::of(3).with_kafka().with_long_sessions();
-    let options = options.with("kafka.sizes.listener", "plaintext");
+    let options = options.with("kafka.brokers.listener", "plaintext");
     // No periodic round runs during the test, so every result needs one on demand.
-    let options = options.with("kafka.sizes.interval-ms", "3600000");
+    let options = options.with("kafka.brokers.interval-ms", "3600000");
     let cluster = Cluster::new(Quorum::start(&options).await?)?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_single_broker()?;
@@ -199,7 +199,7 @@ async fn sizes_work_over_tls_and_sasl_and_failures_name_their_cause() -> anyhow:
             (&[users, &dmq, "sasl-mechanism=SCRAM-SHA-256"], None),
             (&["listener=other"], Some("one of MUTUAL, NAMED")),
             (&[users, &dmq, "listener=open"], Some("expect SASL_SSL")),
-            (&[mutual], Some("kafka.sizes.certificate-file")),
+            (&[mutual], Some("kafka.brokers.certificate-file")),
             (
                 &[mutual, "ca-file=@client.pem"],
                 Some("is not from a CA in"),
@@ -314,17 +314,17 @@ async fn start_secured_broker(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.run(&["produce", "orders", "a b"]).await.map(drop)
 }
 
-/// Restarts the node with `kafka.sizes` keys, in which `@` stands for the test's directory.
+/// Restarts the node with `kafka.brokers` keys, in which `@` stands for the test's directory.
 async fn expect(cluster: &mut Cluster, keys: &str, error: Option<&str>) -> anyhow::Result<()> {
     cluster.step(keys);
     let dir = format!("{}/", cluster.quorum.dir().display());
     let node = cluster.quorum.node(1)?;
     node.kill()?;
     for key in KEYS {
-        node.unset(&format!("kafka.sizes.{key}"));
+        node.unset(&format!("kafka.brokers.{key}"));
     }
     for (key, value) in keys.split(' ').filter_map(|pair| pair.split_once('=')) {
-        node.set(&format!("kafka.sizes.{key}"), &value.replace('@', &dir));
+        node.set(&format!("kafka.brokers.{key}"), &value.replace('@', &dir));
     }
     node.start()?;
     node.wait_until_ready().await?;

@@ -2,20 +2,28 @@
 //! compares real logs.
 
 use anyhow::ensure;
-use dmq_harness::kafka::FakeReplicas;
+use dmq_harness::kafka::{FakeBroker, FakeReplicas};
 use dmq_harness::local::{Quorum, QuorumOptions, Rest, wait_until};
 use dmq_harness::terminal::Shell;
 use serde_json::json;
 
-const LISTENER: &str = "kafka.sizes.listener";
+const LISTENER: &str = "kafka.brokers.listener";
+const SASL_PLAINTEXT: i16 = 2;
 
 /// Creates `t` with three partitions on brokers 0 to 2, and cuts their power. Broker 2 led last and
 /// has the shortest logs. Broker 0 has the longest, and is still recovering them.
 async fn after_power_cut(options: QuorumOptions) -> anyhow::Result<(Quorum, Vec<FakeReplicas>)> {
+    after_power_cut_with(options, |_| {}).await
+}
+
+/// `change` alters what the brokers register when they return.
+async fn after_power_cut_with(
+    options: QuorumOptions,
+    change: fn(&mut [FakeReplicas]),
+) -> anyhow::Result<(Quorum, Vec<FakeReplicas>)> {
     let mut quorum = Quorum::start(&options.with_kafka().with_long_sessions()).await?;
     let controller = quorum.controller().await?;
     let (rest, port) = (quorum.rest(controller)?, quorum.kafka_port(controller)?);
-    expect(&rest, "/log-ends", r#""unknownReason":null"#).await?;
     let mut brokers = Vec::new();
     for (id, log_end) in [(0, 90), (1, 80), (2, 40)] {
         let mut broker = FakeReplicas::listen(id, log_end).await?;
@@ -23,8 +31,10 @@ async fn after_power_cut(options: QuorumOptions) -> anyhow::Result<(Quorum, Vec<
         broker.unfence(port).await?;
         brokers.push(broker);
     }
+    expect(&rest, "/log-ends", r#""unknownReason":null"#).await?;
     let topic = json!({"topicName": "t", "assignments": [[2, 1, 0], [2, 1, 0], [2, 1, 0]]});
     rest.post("/topics", &topic).await?.success()?;
+    change(&mut brokers);
     for broker in &mut brokers {
         broker.fence(port).await?;
         broker.register(port).await?;
@@ -51,7 +61,7 @@ async fn expect(rest: &Rest, path: &str, part: &str) -> anyhow::Result<()> {
 #[tokio::test]
 #[ignore = "needs the server binary: cargo xtask test process"]
 async fn requested_and_automatic_elections_choose_the_longest_log() -> anyhow::Result<()> {
-    let options = QuorumOptions::of(3).with(LISTENER, "PLAINTEXT");
+    let options = QuorumOptions::of(3);
     let (mut quorum, brokers) = after_power_cut(options).await?;
     let old = quorum.controller().await?;
     let others = quorum.others(old);
@@ -94,6 +104,7 @@ async fn requested_and_automatic_elections_choose_the_longest_log() -> anyhow::R
 #[ignore = "needs the server binary: cargo xtask test process"]
 async fn last_leader_is_elected_if_the_brokers_cannot_be_asked() -> anyhow::Result<()> {
     let options = QuorumOptions::of(1).with(LISTENER, "OTHER");
+    // The name that this key had up to 0.4.0.
     let options = options.with("kafka.sizes.election-wait-ms", "500");
     let (mut quorum, _brokers) = after_power_cut(options).await?;
     let node = quorum.node(1)?;
@@ -111,7 +122,7 @@ async fn controller_without_the_connection_ends_the_wait_and_warns() -> anyhow::
     let port = quorum.kafka_port(1)?;
     let node = quorum.node(1)?;
     node.kill()?;
-    node.unset(LISTENER);
+    node.set("kafka.brokers.connect", "false");
     node.start()?;
     node.wait_until_ready().await?;
     let rest = node.rest()?;
@@ -125,5 +136,69 @@ async fn controller_without_the_connection_ends_the_wait_and_warns() -> anyhow::
     let path = "/broker-health?consistency=linearizable";
     let health = rest.get(path).await?.success()?.text;
     ensure!(health.contains("6 did not compare logs"), "{health}");
+    Ok(())
+}
+
+/// Returns the defaults, except that the election's own timeout cannot end a wait.
+fn without_timeout() -> QuorumOptions {
+    let options = QuorumOptions::of(1).with("kafka.brokers.interval-ms", "200");
+    options.with("kafka.brokers.election-wait-ms", "86400000")
+}
+
+#[tokio::test]
+#[ignore = "needs the server binary: cargo xtask test process"]
+async fn stale_address_does_not_lend_a_broker_the_log_of_another() -> anyhow::Result<()> {
+    let stale = |brokers: &mut [FakeReplicas]| brokers[2].port = brokers[0].port;
+    let (mut quorum, brokers) = after_power_cut_with(without_timeout(), stale).await?;
+    brokers[0].unfence(quorum.kafka_port(1)?).await?;
+    let rest = quorum.node(1)?.rest()?;
+    expect(&rest, "/topics/t/partitions/0", r#""leaderId":0"#).await?;
+    expect(&rest, "/broker-health", "reaches another broker").await
+}
+
+#[tokio::test]
+#[ignore = "needs the server binary: cargo xtask test process"]
+async fn failed_automatic_connection_holds_up_neither_elections_nor_plans() -> anyhow::Result<()> {
+    let firewall = |brokers: &mut [FakeReplicas]| {
+        for broker in brokers {
+            broker.port = FakeBroker::closed_port();
+        }
+    };
+    let (mut quorum, _brokers) = after_power_cut_with(without_timeout(), firewall).await?;
+    let rest = quorum.node(1)?.rest()?;
+    expect(&rest, "/topics/t/partitions/0", r#""leaderId":2"#).await?;
+    expect(&rest, "/broker-health", "chose the listener itself").await?;
+
+    let topic = json!({"topicName": "u", "assignments": [[1]]});
+    rest.post("/topics", &topic).await?.success()?;
+    let drain = json!({"goal": "DRAIN", "brokers": [1], "topics": ["u"]});
+    let plan = rest.post("/reassignments:plan", &drain).await?.success()?;
+    ensure!(plan.json["moves"][0]["to"] == json!([2]), "{}", plan.text);
+    ensure!(!plan.text.contains("UNKNOWN_"), "{}", plan.text);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the server binary: cargo xtask test process"]
+async fn sasl_listener_is_not_used_unasked_and_check_and_import_give_the_steps()
+-> anyhow::Result<()> {
+    let secure = |brokers: &mut [FakeReplicas]| {
+        for broker in brokers {
+            broker.security_protocol = SASL_PLAINTEXT;
+        }
+    };
+    let (mut quorum, _brokers) = after_power_cut_with(without_timeout(), secure).await?;
+    let node = quorum.node(1)?;
+    expect(&node.rest()?, "/topics/t/partitions/0", r#""leaderId":2"#).await?;
+    let shell = Shell::new(&format!("127.0.0.1:{}", node.rest_port))?;
+    shell.out("dmqctl backup backup")?;
+    let export = "--controllers=9001@127.0.0.1:9093 --backup-is-latest --output=kraft backup";
+    shell.out(&format!("dmq-metadata kafka export {export}"))?;
+    let report = shell.out("dmq-metadata kafka import --dry-run kraft/controller-9001")?;
+    for printed in [shell.exits(1, "dmqctl check")?, report] {
+        for step in ["dmqctl users set", "security-protocol: SASL_PLAINTEXT"] {
+            ensure!(printed.contains(step), "{printed}");
+        }
+    }
     Ok(())
 }

@@ -5,6 +5,7 @@ kafka:
   superUsers: ["User:broker", "User:{{ ternary "admin" "ANONYMOUS" .Values.scram.enabled }}"]
 config:
   kafka.initial-replication-factor: "3"
+  # These are the former names of kafka.brokers.*, so that values can override them under either.
   kafka.sizes.listener: INTERNAL
   kafka.sizes.security-protocol: SASL_PLAINTEXT
   kafka.sizes.sasl-mechanism: PLAIN

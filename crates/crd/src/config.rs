@@ -31,9 +31,10 @@ pub(crate) fn rules(schema: &mut Schema) {
         list(&names)
     );
     let predicate = format!(
-        "key in [{}] || key.startsWith('{}')",
+        "key in [{}] || key.startsWith('{}') || key.startsWith('{}')",
         keys.join(", "),
-        sizes::PREFIX
+        sizes::PREFIX,
+        sizes::FORMER_PREFIX
     );
     key_rule(schema, &predicate, Violation::Invalid(&only));
     values(schema);

@@ -1,8 +1,12 @@
-//! The controller as a client of a broker: the opening of a connection, sizes and log ends.
+//! The controller as a client of a broker: the choice of a listener, the opening of a connection,
+//! sizes and log ends.
 //!
 //! A connection carries one request at a time. Responses are untrusted, so they are read field by
 //! field, and no allocation depends on a declared length.
 
+pub mod advice;
+pub mod discovery;
+mod identity;
 pub mod log_dirs;
 pub mod log_ends;
 mod opening;
@@ -13,6 +17,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::RequestHeader;
 use kafka_protocol::protocol::{Encodable as _, Request, StrBytes};
 
+pub use self::identity::IdentityCheck;
 pub use self::opening::{Login, Opening, Step};
 use crate::frame::{FrameError, PREFIX_BYTES};
 use crate::length_check::{Field, Reader};
@@ -31,22 +36,35 @@ pub enum ClientError {
     #[error("the broker does not support version 4 of DescribeLogDirs; upgrade it")]
     TooOld,
     #[error(
-        "the listener does not offer {0}; set `kafka.sizes.sasl-mechanism` to one of its \
+        "the listener does not offer {0}; set `kafka.brokers.sasl-mechanism` to one of its \
          `sasl.enabled.mechanisms`"
     )]
     Mechanism(&'static str),
     #[error(
-        "the broker rejected the login; check `kafka.sizes.sasl-user`, \
-         `kafka.sizes.sasl-password-file` and `kafka.sizes.sasl-mechanism`"
+        "the broker rejected the login; check `kafka.brokers.sasl-user`, \
+         `kafka.brokers.sasl-password-file` and `kafka.brokers.sasl-mechanism`"
     )]
     LoginRejected,
     #[error("the broker failed to prove that it has the user's SCRAM credential")]
     Unproven,
-    #[error(
-        "the broker denied DescribeLogDirs; allow the nodes' principal the operation DESCRIBE on \
-         the cluster"
-    )]
+    #[error("the broker denied DescribeLogDirs; {}", advice::grant_on_cluster())]
     Denied,
+    #[error(
+        "the broker denied DescribeConfigs, with which a broker before Kafka 4.4 confirms its ID; {}",
+        advice::grant_on_cluster()
+    )]
+    IdentityDenied,
+    #[error(
+        "the address reaches another broker or cluster; check its DNS record, any proxy in between, \
+         and the broker's `advertised.listeners`"
+    )]
+    WrongBroker,
+    #[error(
+        "the broker throttled the requests; raise the quotas that apply to the nodes' principal and \
+         the client ID {}",
+        CLIENT_ID
+    )]
+    Throttled,
     #[error("the broker returned the error {0:?}")]
     Other(ResponseError),
     #[error("failed to encode the request: {0}")]
@@ -71,6 +89,11 @@ fn frame<Q: Request>(request: &Q, version: i16) -> Result<Vec<u8>, ClientError> 
     (header.encode(&mut bytes, Q::header_version(version)))
         .and_then(|()| request.encode(&mut bytes, version.min(Q::VERSIONS.max)))
         .map_err(|error| ClientError::Unencodable(error.to_string()))?;
+    with_length(bytes)
+}
+
+/// Fills in the length prefix.
+fn with_length(mut bytes: Vec<u8>) -> Result<Vec<u8>, ClientError> {
     let length = i32::try_from(bytes.len() - PREFIX_BYTES);
     let length = length.map_err(|error| ClientError::Unencodable(error.to_string()))?;
     bytes[..PREFIX_BYTES].copy_from_slice(&length.to_be_bytes());

@@ -141,6 +141,7 @@ impl Args for KeyFlags {
             command.arg(
                 Arg::new(key.path)
                     .long(key.path)
+                    .aliases(key.former().map(|it| it.path))
                     .value_name(value_name)
                     .help(help)
                     .allow_hyphen_values(true)

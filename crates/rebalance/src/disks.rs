@@ -107,7 +107,8 @@ impl<'a> Forecast<'a> {
         let charge = bytes.unwrap_or_else(|| sizes.largest_bytes(partition.key()));
         let partitions = u32::try_from(self.image.counts().partitions).unwrap_or(u32::MAX);
         let max_age = REPORT_AGE_MAX + REPORT_AGE_PER_PARTITION * partitions;
-        let is_limited = sizes.is_collected && max_percent < NO_LIMIT;
+        let is_limited = max_percent < NO_LIMIT;
+        let accepts_unknown = accepts_unknown || !sizes.is_collected;
         let added = || to.iter().copied().filter(|id| !partition.is_replica(*id));
         for broker in added().filter(|_| is_limited) {
             let disks = self.disks(broker).map(|it| &*it);

@@ -21,6 +21,7 @@ pub struct Snapshot {
     pub reason: String,
     pub now: Duration,
     /// Whether the nodes are set up to collect sizes, so that users expect moves to respect them.
+    /// Otherwise, the sizes that are known still count, but an unknown one holds up nothing.
     pub is_collected: bool,
 }
 

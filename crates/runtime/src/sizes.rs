@@ -2,8 +2,10 @@
 //! are observations, so they exist only in memory. See "Sizes" in
 //! `docs/development/kafka-listener.md`.
 
+mod backoff;
 mod client;
 mod collector;
+mod credentials;
 #[cfg(test)]
 mod fixture;
 mod log_ends;
@@ -18,10 +20,11 @@ use arc_swap::ArcSwap;
 use dmq_metadata::{Broker, Image};
 pub use dmq_rebalance::sizes::{Directory, Report, Snapshot, Space};
 
+pub(crate) use self::backoff::ElectionRetries;
 use self::client::Client;
 pub(crate) use self::client::TIMEOUT;
-pub use self::client::check_files;
 use self::collector::{Collector, Scope};
+pub use self::credentials::check_files;
 pub(crate) use self::log_ends::LogEndClient;
 use self::moves::Moves;
 pub use self::moves::{Copies, Shortfall};
@@ -30,7 +33,7 @@ pub(crate) use self::source::blocking;
 use crate::config::SizesConfig;
 use crate::handle::Handle;
 
-const OFF: &str = "`kafka.sizes.listener` is not set on the nodes";
+const OFF: &str = "the nodes lack `kafka.port`, or `kafka.brokers.connect` is false";
 
 /// The shortest time between two observations of the moves, or two rounds for listings.
 const PERIOD_MIN: Duration = Duration::from_secs(1);
@@ -63,16 +66,18 @@ enum Origin {
 
 impl Sizes {
     pub fn new(config: Option<&SizesConfig>, handle: &Handle) -> Self {
+        let cluster = handle.view().image.cluster_id().clone();
         let origin = config.map_or(Origin::Off, |config| {
             let handle = handle.clone();
             let image = move || (handle.status().is_leader()).then(|| handle.view().image.clone());
-            let collector = Collector::new(Arc::new(Client::new(config)), Box::new(image));
+            let client = Arc::new(Client::new(config, cluster.clone()));
+            let collector = Collector::new(client, Box::new(image), config.is_automatic());
             Origin::Brokers(Arc::new(collector), config.interval)
         });
         Self {
             origin,
             moves: Arc::default(),
-            log_ends: config.map(|config| Arc::new(LogEndClient::new(config))),
+            log_ends: config.map(|config| Arc::new(LogEndClient::new(config, cluster))),
         }
     }
 
@@ -88,6 +93,27 @@ impl Sizes {
     /// Whether the controller asks the brokers. Requests that need sizes must then go to it.
     pub fn is_enabled(&self) -> bool {
         !matches!(self.origin, Origin::Off)
+    }
+
+    /// Whether the controller finds the brokers' listener itself. See [`SizesConfig::is_automatic`].
+    pub fn is_automatic(&self) -> bool {
+        self.log_ends.as_ref().is_some_and(|it| it.is_automatic())
+    }
+
+    /// Whether the controller would connect, but finds no listener that it may use.
+    pub fn lacks_listener(&self, image: &Image) -> bool {
+        self.log_ends
+            .as_ref()
+            .is_some_and(|it| !it.has_listener(image))
+    }
+
+    /// Whether an online broker's responses count although it has denied the check of its ID.
+    pub fn is_unconfirmed(&self, broker: &Broker) -> bool {
+        !broker.fenced
+            && self
+                .log_ends
+                .as_ref()
+                .is_some_and(|it| it.client.is_unconfirmed(broker.id))
     }
 
     /// Returns sizes for a plan. Those of every responsive broker are measured after this call,

@@ -1,16 +1,61 @@
-//! How the `kafka.sizes.*` settings combine. The operator checks this too, so that it never starts
+//! How the `kafka.brokers.*` settings combine. The operator checks this too, so that it never starts
 //! a node that would exit.
 
 use crate::Setting;
 use crate::table::{
-    KAFKA_SIZES_CA_FILE as CA_FILE, KAFKA_SIZES_CERTIFICATE_FILE as CERTIFICATE_FILE,
-    KAFKA_SIZES_KEY_FILE as KEY_FILE, KAFKA_SIZES_SASL_MECHANISM as MECHANISM,
-    KAFKA_SIZES_SASL_PASSWORD_FILE as PASSWORD_FILE, KAFKA_SIZES_SASL_USER as USER,
-    KAFKA_SIZES_SECURITY_PROTOCOL as PROTOCOL,
+    KAFKA_BROKERS_CA_FILE as CA_FILE, KAFKA_BROKERS_CERTIFICATE_FILE as CERTIFICATE_FILE,
+    KAFKA_BROKERS_KEY_FILE as KEY_FILE, KAFKA_BROKERS_SASL_MECHANISM as MECHANISM,
+    KAFKA_BROKERS_SASL_PASSWORD_FILE as PASSWORD_FILE, KAFKA_BROKERS_SASL_USER as USER,
+    KAFKA_BROKERS_SECURITY_PROTOCOL as PROTOCOL, KAFKA_BROKERS_VERIFY_HOSTNAME as VERIFY_HOSTNAME,
 };
 
 /// The start of the settings' paths. All of them may be set in `spec.config`.
-pub const PREFIX: &str = "kafka.sizes.";
+pub const PREFIX: &str = "kafka.brokers.";
+
+/// The prefix up to 0.4.0, which keeps working.
+pub const FORMER_PREFIX: &str = "kafka.sizes.";
+
+const FORMER_PATHS: [&str; 11] = [
+    "kafka.sizes.listener",
+    "kafka.sizes.interval-ms",
+    "kafka.sizes.election-wait-ms",
+    "kafka.sizes.security-protocol",
+    "kafka.sizes.ca-file",
+    "kafka.sizes.certificate-file",
+    "kafka.sizes.key-file",
+    "kafka.sizes.verify-hostname",
+    "kafka.sizes.sasl-mechanism",
+    "kafka.sizes.sasl-user",
+    "kafka.sizes.sasl-password-file",
+];
+
+impl Setting {
+    /// Returns the setting under the name that it had up to 0.4.0, if that was another.
+    pub fn former(&self) -> Option<Self> {
+        let name = self.path.strip_prefix(PREFIX)?;
+        let mut paths = FORMER_PATHS.into_iter();
+        let path = paths.find(|path| path.strip_prefix(FORMER_PREFIX) == Some(name))?;
+        Some(Self { path, ..*self })
+    }
+
+    /// Iterates over the setting's paths, starting with the current one.
+    pub fn paths(&self) -> impl Iterator<Item = &'static str> + use<> {
+        std::iter::once(self.path).chain(self.former().map(|it| it.path))
+    }
+}
+
+/// The settings that apply only to a listener that is named, so that no credential goes to one that
+/// the controller has chosen.
+pub const SECURITY: [Setting; 8] = [
+    PROTOCOL,
+    CA_FILE,
+    CERTIFICATE_FILE,
+    KEY_FILE,
+    VERIFY_HOSTNAME,
+    MECHANISM,
+    USER,
+    PASSWORD_FILE,
+];
 
 /// The settings whose value is a file.
 pub const FILES: [Setting; 4] = [CA_FILE, CERTIFICATE_FILE, KEY_FILE, PASSWORD_FILE];
@@ -38,7 +83,7 @@ pub enum Conflict {
 }
 
 /// Returns the protocol, provided that every setting that it needs is set. `given` is the value of
-/// `kafka.sizes.security-protocol`. A password travels without TLS only if that asks for it.
+/// `kafka.brokers.security-protocol`. A password travels without TLS only if that asks for it.
 pub fn protocol(
     given: Option<&str>,
     is_set: impl Fn(&Setting) -> bool,
@@ -68,7 +113,7 @@ pub fn protocol(
     let user = "a user name, because the brokers' listener uses SASL";
     let password = "a file with the password, because the brokers' listener uses SASL";
     let authorities = "a PEM file with the CAs of the brokers' certificates; if their listener \
-                       has no TLS, set `kafka.sizes.security-protocol` instead";
+                       has no TLS, set `kafka.brokers.security-protocol` instead";
     let pair = "a PEM file, because a client certificate needs both files";
     let needs = [
         (has_sasl, USER, user),

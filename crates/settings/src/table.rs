@@ -197,34 +197,36 @@ settings! {
     KAFKA_SSL_PRINCIPAL_MAPPING_RULES = "kafka.ssl-principal-mapping-rules", Text, "DEFAULT",
         "Rules that turn the subject of a client certificate into a user name, in the syntax of \
          Kafka's ssl.principal.mapping.rules";
-    KAFKA_SIZES_LISTENER = "kafka.sizes.listener", Text, "",
-        "Name of the brokers' listener on which the controller asks for the sizes of replicas and \
-         disks, and for log ends; if unset, sizes are unknown and unclean elections do not \
-         compare logs";
-    KAFKA_SIZES_INTERVAL_MS = "kafka.sizes.interval-ms", Number(100, 3_600_000), "30000",
+    KAFKA_BROKERS_CONNECT = "kafka.brokers.connect", OneOf(&["true", "false"]), "true",
+        "Lets the controller connect to the Kafka brokers, to elect the longest log, detect stalled \
+         replication and measure replicas and disks";
+    KAFKA_BROKERS_LISTENER = "kafka.brokers.listener", Text, "",
+        "Name of the brokers' listener to which the controller connects; if unset, it finds one \
+         that needs no password, and ignores the protocol, TLS and SASL keys below";
+    KAFKA_BROKERS_INTERVAL_MS = "kafka.brokers.interval-ms", Number(100, 3_600_000), "30000",
         "Interval between the controller's requests for all sizes; plans and listings also \
          trigger one";
-    KAFKA_SIZES_ELECTION_WAIT_MS = "kafka.sizes.election-wait-ms", Number(0, 86_400_000), "300000",
+    KAFKA_BROKERS_ELECTION_WAIT_MS = "kafka.brokers.election-wait-ms", Number(0, 86_400_000), "300000",
         "How long an automatic unclean election waits for a replica, or 12 times that in log recovery";
-    KAFKA_SIZES_SECURITY_PROTOCOL = "kafka.sizes.security-protocol", OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), "",
+    KAFKA_BROKERS_SECURITY_PROTOCOL = "kafka.brokers.security-protocol", OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), "",
         "Protocol of that listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; defaults to \
          SASL_SSL with a SASL user, otherwise to SSL if tls.kafka.mode enables TLS or a TLS file \
          is set below, and otherwise to PLAINTEXT";
-    KAFKA_SIZES_CA_FILE = "kafka.sizes.ca-file", Text, "",
+    KAFKA_BROKERS_CA_FILE = "kafka.brokers.ca-file", Text, "",
         "PEM file with the CAs that issue the certificates of that listener; defaults to \
          tls.kafka.ca-file; read on every new connection";
-    KAFKA_SIZES_CERTIFICATE_FILE = "kafka.sizes.certificate-file", Text, "",
+    KAFKA_BROKERS_CERTIFICATE_FILE = "kafka.brokers.certificate-file", Text, "",
         "PEM file with the client certificate for that listener and any intermediates; with SSL, \
          defaults to tls.kafka.certificate-file; read on every new connection";
-    KAFKA_SIZES_KEY_FILE = "kafka.sizes.key-file", Text, "",
+    KAFKA_BROKERS_KEY_FILE = "kafka.brokers.key-file", Text, "",
         "PEM file with the client certificate's unencrypted private key";
-    KAFKA_SIZES_VERIFY_HOSTNAME = "kafka.sizes.verify-hostname", OneOf(&["true", "false"]), "true",
+    KAFKA_BROKERS_VERIFY_HOSTNAME = "kafka.brokers.verify-hostname", OneOf(&["true", "false"]), "true",
         "Require a broker's certificate to cover the host that it advertises for that listener";
-    KAFKA_SIZES_SASL_MECHANISM = "kafka.sizes.sasl-mechanism", OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]), "SCRAM-SHA-512",
+    KAFKA_BROKERS_SASL_MECHANISM = "kafka.brokers.sasl-mechanism", OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]), "SCRAM-SHA-512",
         "Mechanism for logging in on that listener: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512";
-    KAFKA_SIZES_SASL_USER = "kafka.sizes.sasl-user", Text, "",
+    KAFKA_BROKERS_SASL_USER = "kafka.brokers.sasl-user", Text, "",
         "User as which the controller logs in on that listener";
-    KAFKA_SIZES_SASL_PASSWORD_FILE = "kafka.sizes.sasl-password-file", Text, "",
+    KAFKA_BROKERS_SASL_PASSWORD_FILE = "kafka.brokers.sasl-password-file", Text, "",
         "File containing that user's password; read on every new connection";
     COMPAT_DMQ_JAVA = "compat.dmq-java", OneOf(&["true", "false"]), "false",
         "Serve unmodified DMQ Java brokers and clients";

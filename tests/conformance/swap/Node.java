@@ -43,6 +43,8 @@ final class Node {
             .toList());
         settings.put("server.port", restPort);
         settings.put("kafka.port", kafkaPort);
+        // Kafka's tests expect no other client on their brokers, and elections without a wait.
+        settings.put("kafka.brokers.connect", "false");
         JSON.writeValue(config.toFile(), settings);
     }
 

@@ -68,8 +68,14 @@ async fn release_5_backup_restores() -> anyhow::Result<()> {
     restore(Release(5)).await
 }
 
+/// The recorded Kafka brokers have an outside address. They are fenced, so they would not be dialled,
+/// but the controller would add a row to the state that these tests compare.
+fn unconnected(options: QuorumOptions) -> QuorumOptions {
+    options.with("kafka.brokers.connect", "false")
+}
+
 async fn restore(release: Release) -> anyhow::Result<()> {
-    let single = QuorumOptions::of(1);
+    let single = unconnected(QuorumOptions::of(1));
     let mut quorum = Quorum::prepare(&release.configure(single)).await?;
     let mut restore = Command::new(server_binary()?);
     restore.env("DMQ_KRAFT_RAFT_LOG_DIR", quorum.dir().join("data"));
@@ -123,7 +129,7 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     if std::env::var("DMQ_RECORD_RELEASE") == Ok(release.0.to_string()) {
         record::record(release, &server).await?;
     }
-    let options = options(release, 3, server.create_database("node3")?);
+    let options = unconnected(options(release, 3, server.create_database("node3")?));
     let mut quorum = Quorum::prepare(&options).await?;
     server.query(
         "node3",

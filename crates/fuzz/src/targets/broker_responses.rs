@@ -2,7 +2,7 @@
 
 use dmq_kafka::client::log_dirs::{self, LogDirs};
 use dmq_kafka::client::log_ends::Inquiry;
-use dmq_kafka::client::{ClientError, Login, Opening, Step};
+use dmq_kafka::client::{ClientError, IdentityCheck, Login, Opening, Step};
 use dmq_kafka::sasl::Mechanism;
 use dmq_metadata::{
     BrokerId, Directories, Image, LeaderEpoch, LeaderRecovery, Partition, PartitionEpoch,
@@ -27,6 +27,14 @@ const DIVERGENCE: &str = "00000001 00 00000000 0000 00000000 02 0261 02 00000000
                           0000000000000007 0000000000000007 0000000000000000 00 ffffffff 01 \
                           01 00 0d 00000000 0000000000000007 00 00 00";
 
+/// The first byte of an input whose responses are about the broker's identity.
+const IDENTITY: u8 = 0xe2;
+const OLDER_BROKER: [&str; 3] = [
+    "00000012 0023 00000000",
+    "0000003c 00 00000000 0000 00 04646d71",
+    "00000020 00 00000000 02 0000",
+];
+
 /// The input is the index of a mechanism, or 3 for none, followed by responses. Each has its
 /// length in one byte, except the last.
 pub(super) const TARGET: Target = Target {
@@ -34,6 +42,7 @@ pub(super) const TARGET: Target = Target {
     run: |input| {
         let verdict = match input {
             [LOG_ENDS, rest @ ..] => inquire(rest).map(|found| Verdict::accepted(&found)),
+            [IDENTITY, rest @ ..] => identify(rest).map(|left| Verdict::accepted(&left)),
             _ => exchange(input).map(|found| Verdict::accepted(&found)),
         };
         verdict.unwrap_or_else(|error| Verdict::refused(&error))
@@ -44,6 +53,7 @@ pub(super) const TARGET: Target = Target {
             seed(3, &[VERSIONS]),
             plain,
             seed(LOG_ENDS, &[OFFSETS, DIVERGENCE]),
+            seed(IDENTITY, &OLDER_BROKER),
         ]
     },
     memory_base: 1 << 17,
@@ -84,6 +94,19 @@ fn inquire(mut rest: &[u8]) -> Result<Inquiry, ClientError> {
         rest = tail;
     }
     Ok(inquiry)
+}
+
+/// Returns the number of bytes that are left.
+fn identify(mut rest: &[u8]) -> Result<usize, ClientError> {
+    let cluster = "dmq".parse().unwrap();
+    let mut check = IdentityCheck::new(&cluster, BrokerId(1));
+    while check.request()?.is_some() {
+        let (length, tail) = rest.split_first().ok_or(ClientError::Malformed)?;
+        let (response, tail) = tail.split_at(tail.len().min((*length).into()));
+        check.receive(response)?;
+        rest = tail;
+    }
+    Ok(rest.len())
 }
 
 fn exchange(input: &[u8]) -> Result<LogDirs, ClientError> {

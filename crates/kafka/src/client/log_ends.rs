@@ -30,6 +30,8 @@ const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
 const CONSUMER: BrokerId = BrokerId(-1);
 const LATEST: i64 = -1;
 const NO_SESSION: i32 = -1;
+/// A response that exceeds the whole quota is throttled however long the client waits.
+const THROTTLED_FETCHES_MAX: u32 = 3;
 const DIVERGING_EPOCH_TAG: usize = 0;
 /// What follows the offsets of a fetched partition: the aborted transactions, the preferred replica
 /// and the records.
@@ -49,6 +51,8 @@ pub struct Inquiry {
     open: BTreeMap<String, BTreeMap<i32, Search>>,
     wants_high_watermarks: bool,
     has_offsets: bool,
+    /// How many fetches in a row the broker has throttled.
+    throttled_fetches: u32,
 }
 
 #[derive(Debug)]
@@ -56,7 +60,7 @@ struct Search {
     key: PartitionKey,
     /// The broker must have this one, which proves that it has stopped appending and truncating.
     leader_epoch: i32,
-    only_tests_rights: bool,
+    has_leader: bool,
     offset: u64,
     /// The last record's epoch is at least `floor`, and below `ceiling`.
     floor: Option<u32>,
@@ -80,7 +84,7 @@ impl Inquiry {
             let search = Search {
                 key,
                 leader_epoch: leader_epoch.0.cast_signed(),
-                only_tests_rights: false,
+                has_leader: false,
                 offset: 0,
                 floor: None,
                 ceiling: 0,
@@ -91,21 +95,17 @@ impl Inquiry {
         inquiry
     }
 
-    /// Adds a partition before the first request. One that has a leader only tests the rights, and
-    /// gets no result.
+    /// Adds a partition before the first request. One that has a leader can have records of the
+    /// current epoch. It gets a `Fetch` even if it is empty, so that it tests the rights.
     pub fn add(&mut self, topic: &str, partition: &Partition) {
         let has_leader = partition.leader.is_some();
         let search = Search {
             key: partition.key(),
             leader_epoch: partition.leader_epoch.0.cast_signed(),
-            only_tests_rights: has_leader,
+            has_leader,
             offset: 0,
             floor: None,
-            ceiling: if has_leader {
-                1
-            } else {
-                partition.leader_epoch.0
-            },
+            ceiling: partition.leader_epoch.0 + u32::from(has_leader),
             step: 1,
         };
         self.keep(topic, search);
@@ -124,10 +124,18 @@ impl Inquiry {
 
     /// Handles a response without its length prefix.
     pub fn receive(&mut self, response: &[u8]) -> Result<(), ClientError> {
-        let mut asked = std::mem::take(&mut self.open);
         let is_fetch = std::mem::replace(&mut self.has_offsets, true);
         let mut reader = topics(response, is_fetch)?;
-        for _ in 1..reader.varint()? {
+        let count = reader.varint()?.saturating_sub(1);
+        // A quota empties the response. The broker itself delays the retry for as long as it needs.
+        if is_fetch && count == 0 {
+            self.throttled_fetches += 1;
+            let may_retry = self.throttled_fetches < THROTTLED_FETCHES_MAX;
+            return may_retry.then_some(()).ok_or(ClientError::Throttled);
+        }
+        self.throttled_fetches = 0;
+        let mut asked = std::mem::take(&mut self.open);
+        for _ in 0..count {
             let topic = str::from_utf8(reader.text()?).map_err(|_| ClientError::Malformed)?;
             for _ in 1..reader.varint()? {
                 let index = i32::from_be_bytes(reader.array()?);
@@ -150,10 +158,15 @@ impl Inquiry {
         Ok(())
     }
 
+    /// Whether a quota has kept the broker from serving the latest request.
+    pub fn is_throttled(&self) -> bool {
+        self.throttled_fetches > 0
+    }
+
     fn continue_with(&mut self, topic: &str, search: Search) {
         if search.floor.map_or(0, |floor| floor + 1) < search.ceiling {
             self.keep(topic, search);
-        } else if !search.only_tests_rights {
+        } else {
             let (epoch, offset) = (search.floor.map(LeaderEpoch), search.offset);
             self.ends.push((search.key, LogEnd { epoch, offset }));
         }
@@ -247,8 +260,8 @@ impl Search {
             return Ok(false);
         };
         self.offset = offset;
-        if offset == 0 && !self.only_tests_rights {
-            self.ceiling = 0;
+        if offset == 0 {
+            self.ceiling = u32::from(self.has_leader);
         }
         Ok(true)
     }

@@ -1,4 +1,4 @@
-//! The `kafka.sizes.*` keys of `spec.config`, where the value of a file is `SECRET/KEY`.
+//! The `kafka.brokers.*` keys of `spec.config`, where the value of a file is `SECRET/KEY`.
 
 use dmq_crd::DmqMetadataCluster;
 use dmq_settings::sizes::{self, Conflict, ListenerTls};
@@ -13,13 +13,15 @@ use super::volumes::{SECRET_MODE, mount_read_only};
 const VOLUME: &str = "kafka-sizes";
 const DIR: &str = "/etc/dmq-kafka-sizes";
 
-/// Returns the node's settings, with the paths at which the files are mounted.
+/// Returns the node's settings, with the paths at which the files are mounted. They have their
+/// former names, which every release reads, so that upgrading the operator restarts no pod.
 pub(super) fn settings(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Setting, String)> {
     given(cluster).map(|(setting, value)| {
+        let name = setting.former().unwrap_or(setting);
         if is_file(setting) {
-            (setting, format!("{DIR}/{}", file_name(setting)))
+            (name, format!("{DIR}/{}", file_name(setting)))
         } else {
-            (setting, value.to_owned())
+            (name, value.to_owned())
         }
     })
 }
@@ -60,16 +62,23 @@ pub(super) fn volume(cluster: &DmqMetadataCluster) -> Option<(Volume, VolumeMoun
 /// Returns each setting that is missing or wrong in a way that its kind does not show, with a
 /// description of a valid value.
 pub(super) fn violations(cluster: &DmqMetadataCluster) -> Vec<(Setting, String)> {
-    if given(cluster).next().is_none() {
-        return Vec::new();
-    }
-    let value = |setting: &Setting| cluster.spec.config.get(setting.path).map(String::as_str);
-    let listener = table::KAFKA_SIZES_LISTENER;
+    let found = conflicts(cluster).into_iter();
+    found
+        .map(|(setting, rule)| (as_written(cluster, setting), rule))
+        .collect()
+}
+
+fn conflicts(cluster: &DmqMetadataCluster) -> Vec<(Setting, String)> {
+    let value = |setting: &Setting| value(cluster, *setting);
+    let listener = table::KAFKA_BROKERS_LISTENER;
     let Some(kafka) = &cluster.spec.kafka else {
         let rule = |(setting, _)| (setting, "unset, because spec.kafka is not set".to_owned());
         return given(cluster).map(rule).collect();
     };
     let mut found = Vec::new();
+    if value(&listener).is_none() && sizes::SECURITY.iter().all(|it| value(it).is_none()) {
+        return found;
+    }
     if !value(&listener).is_some_and(|name| !name.is_empty() && is_label_value(name)) {
         let rule = "the name of one of the brokers' listeners, such as PLAINTEXT or BROKER";
         found.push((listener, rule.to_owned()));
@@ -85,7 +94,7 @@ pub(super) fn violations(cluster: &DmqMetadataCluster) -> Vec<(Setting, String)>
     } else {
         ListenerTls::Disabled
     };
-    let protocol = table::KAFKA_SIZES_SECURITY_PROTOCOL;
+    let protocol = table::KAFKA_BROKERS_SECURITY_PROTOCOL;
     match sizes::protocol(value(&protocol), |it| value(it).is_some(), own) {
         Ok(_) => {}
         Err(Conflict::Protocol(rule)) => found.push((protocol, rule)),
@@ -100,7 +109,20 @@ pub(super) fn all() -> impl Iterator<Item = &'static Setting> {
 }
 
 fn given(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Setting, &str)> {
-    all().filter_map(|it| Some((*it, cluster.spec.config.get(it.path)?.as_str())))
+    all().filter_map(|it| Some((*it, value(cluster, *it)?)))
+}
+
+fn value(cluster: &DmqMetadataCluster, setting: Setting) -> Option<&str> {
+    let key = as_written(cluster, setting).path;
+    cluster.spec.config.get(key).map(String::as_str)
+}
+
+/// Returns the setting under its former name if `spec.config` has only that.
+fn as_written(cluster: &DmqMetadataCluster, setting: Setting) -> Setting {
+    let path = setting
+        .paths()
+        .find(|path| cluster.spec.config.contains_key(*path));
+    path.map_or(setting, |path| Setting { path, ..setting })
 }
 
 fn is_file(setting: Setting) -> bool {

@@ -156,7 +156,7 @@ fn configuration(cluster: &DmqMetadataCluster, found: &mut Violations) {
         }
         let setting = spec_config::all()
             .chain(sizes::all())
-            .find(|setting| setting.path == key);
+            .find(|setting| setting.paths().any(|path| path == key));
         let rule = setting.map_or_else(
             || "this key is unknown or managed by the operator".to_owned(),
             |setting| format!("must be {}", setting.rule()),

@@ -145,7 +145,7 @@ impl Planner<'_> {
             ));
         }
         if !self.reserving.is_empty()
-            && self.sizes.is_collected
+            && self.sizes.unknown_reason().is_none()
             && !self.request.goal.only_reorders()
         {
             let jobs = self.reserving.iter();

@@ -115,6 +115,19 @@ fn partition_that_has_just_moved_counts_in_full() {
 }
 
 #[test]
+fn automatic_connection_holds_a_move_only_for_a_disk_that_is_known_to_be_full() {
+    let kafka = Kafka::new(&[(1, vec![400]), (2, vec![620])]);
+    let mut sizes = kafka.sizes();
+    sizes.is_collected = false;
+    assert!(matches!(
+        admit(&kafka, &sizes, 0, false),
+        Err(DiskWait::Full { .. })
+    ));
+    sizes.reports.remove(&BrokerId(2));
+    assert_eq!(admit(&kafka, &sizes, 0, false), Ok(()));
+}
+
+#[test]
 fn start_needs_recent_reports_unless_that_was_accepted() {
     let kafka = Kafka::new(&[(1, vec![1]), (2, vec![])]);
     let [mut old, mut no_target, mut no_source] = [(); 3].map(|()| kafka.sizes());

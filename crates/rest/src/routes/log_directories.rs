@@ -130,8 +130,18 @@ fn unmeasured(image: &Image, sizes: &Snapshot) -> Option<BrokerProblem> {
     let online = image
         .brokers()
         .filter(|it| !it.fenced && it.kafka.is_some());
-    let count = online.filter(|it| sizes.broker(it.id).is_none()).count();
-    let message = format!("brokers whose disk usage is unknown: {count}");
+    let ids: Vec<BrokerId> = online
+        .map(|it| it.id)
+        .filter(|id| sizes.broker(*id).is_none())
+        .collect();
+    let count = ids.len();
+    let cause = ids
+        .iter()
+        .find_map(|id| Some(format!("; broker {id}: {}", sizes.error(*id)?)));
+    let message = format!(
+        "brokers whose disk usage is unknown: {count}{}",
+        cause.unwrap_or_default()
+    );
     (count > 0).then(|| FindingKind::DiskUsage.finding(message, "brokers list"))
 }
 

@@ -9,6 +9,7 @@ use dmq_api::rest::broker_health::FindingKind::{Elections, UncleanElection};
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_api::rest::log_ends::{LogEndList, ReplicaLogEnd};
 use dmq_api::rest::query::Consistency;
+use dmq_kafka::client::{ClientError, advice};
 use dmq_metadata::longest_log::{self, LogEnds, candidates};
 use dmq_metadata::{BrokerId, FeatureLevel, Image, Partition, PartitionKey, TopicId};
 use dmq_runtime::controller::longest_log::log_ends;
@@ -73,7 +74,7 @@ async fn get_log_ends(
     let (mut keys, view) =
         on_scan_thread(move || (select(&view.image, topic, number), view)).await?;
     let (image, mut body) = (&view.image, LogEndList::default());
-    body.unknown_reason = why_off(image).map(str::to_owned);
+    body.unknown_reason = why_off(image, &app.sizes);
     body.omitted_partitions = keys.len().saturating_sub(PARTITIONS_MAX) as u64;
     keys.truncate(PARTITIONS_MAX);
     let ends = log_ends(&app.handle, &app.sizes, image, &keys).await?;
@@ -132,14 +133,55 @@ fn why_unknown(image: &Image, sizes: &Sizes, partition: &Partition, id: BrokerId
     error.unwrap_or_else(|| "the broker has not loaded the partition yet".to_owned())
 }
 
-fn why_off(image: &Image) -> Option<&'static str> {
+fn why_off(image: &Image, sizes: &Sizes) -> Option<String> {
     if !image.serves_kafka() || image.compares_logs() {
-        None
-    } else if image.feature_level() < FeatureLevel::LONGEST_LOG {
-        Some("that requires feature level 8 and `kafka.sizes.listener`")
-    } else {
-        Some("`kafka.sizes.listener` is not set on the controller")
+        return None;
     }
+    let reason = if image.feature_level() < FeatureLevel::LONGEST_LOG {
+        "that requires feature level 8"
+    } else if !sizes.is_enabled() {
+        "`kafka.brokers.connect` is false"
+    } else if image.brokers().all(|it| it.kafka.is_none()) {
+        "no Kafka broker is registered"
+    } else if sizes.lacks_listener(image) {
+        let steps = advice::setup_steps(image).join("; ");
+        return Some(format!(
+            "the controller needs credentials to connect to the brokers: {steps}"
+        ));
+    } else {
+        "the controller has not enabled that yet"
+    };
+    Some(reason.to_owned())
+}
+
+fn failing(image: &Image, sizes: &Sizes) -> Option<String> {
+    let failing = image
+        .brokers()
+        .filter_map(|it| Some((it.id, sizes.log_end_error(it)?)));
+    let (ids, errors): (BTreeSet<BrokerId>, Vec<String>) = failing.unzip();
+    let error = errors.first()?;
+    let origin = if sizes.is_automatic() {
+        ". The controller chose the listener itself: `kafka.brokers.listener` names one and enables \
+         the TLS and SASL keys, and `kafka.brokers.connect: false` turns the connection off"
+    } else {
+        ""
+    };
+    Some(format!(
+        "failed to get log ends from {}, which unclean elections need: {error}{origin}",
+        named(&ids)
+    ))
+}
+
+fn unconfirmed(image: &Image, sizes: &Sizes) -> Option<String> {
+    let brokers = image.brokers().filter(|it| sizes.is_unconfirmed(it));
+    let ids: BTreeSet<BrokerId> = brokers.map(|it| it.id).collect();
+    (!ids.is_empty()).then(|| {
+        format!(
+            "a stale address of {} could make an unclean election choose the wrong log: {}",
+            named(&ids),
+            ClientError::IdentityDenied
+        )
+    })
 }
 
 /// Adds the choice that waiting partitions pose, what prevents a comparison, and recent elections.
@@ -153,24 +195,20 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
         .problems
         .extend(waiting(image, &status.starting_brokers));
     let kafka_brokers = image.brokers().filter(|it| it.kafka.is_some()).count();
-    if let Some(reason) = why_off(image).filter(|_| kafka_brokers > 1) {
+    if let Some(reason) = why_off(image, sizes).filter(|_| kafka_brokers > 1) {
         let message = format!(
             "unclean elections do not compare the replicas' logs, so a power cut can lose records \
              that a replica still has: {reason}"
         );
         health.warnings.push(Elections.finding(message, HELP));
     }
-    let failing = image
-        .brokers()
-        .filter_map(|it| Some((it.id, sizes.log_end_error(it)?)));
-    let (ids, errors): (BTreeSet<BrokerId>, Vec<String>) = failing.unzip();
-    if let Some(error) = errors.first() {
-        let message = format!(
-            "failed to get log ends from {}, which unclean elections need: {error}",
-            named(&ids)
-        );
-        health.warnings.push(Elections.finding(message, HELP));
-    }
+    let warnings = [failing(image, sizes), unconfirmed(image, sizes)];
+    health.warnings.extend(
+        warnings
+            .into_iter()
+            .flatten()
+            .map(|it| Elections.finding(it, HELP)),
+    );
     let now = status.log_time.max(image.log_time());
     if let Some(recent) = image.recent_unclean_elections(now) {
         let (counts, topic) = (recent.counts, &recent.latest_topic);

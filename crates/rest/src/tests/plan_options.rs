@@ -291,7 +291,11 @@ async fn plan_says_which_sizes_are_unknown() {
         (1, None, None)
     );
     assert!(off.warnings.is_empty());
-    assert!(off.unknown_reason.unwrap().contains("kafka.sizes.listener"));
+    assert!(
+        off.unknown_reason
+            .unwrap()
+            .contains("kafka.brokers.connect")
+    );
 }
 
 #[tokio::test]

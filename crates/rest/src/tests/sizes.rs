@@ -186,7 +186,7 @@ async fn progress_without_sizes_lists_stuck_moves_first() {
     assert_eq!(health["stuckReassignments"], 2);
     for path in READS {
         let reason = get(&server, path).await["unknownReason"].to_string();
-        assert!(reason.contains("kafka.sizes.listener"), "{path}: {reason}");
+        assert!(reason.contains("kafka.brokers.connect"), "{path}: {reason}");
     }
 }
 

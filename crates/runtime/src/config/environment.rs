@@ -48,7 +48,8 @@ pub fn ignored_variables(sources: &Sources) -> Vec<Ignored> {
 pub(super) fn variables(setting: &Setting) -> impl Iterator<Item = String> + use<> {
     let own = setting.environment_variable();
     let prefixed = (setting.path == CONTROLLER_PORT.path).then(|| format!("DMQ_{own}"));
-    std::iter::once(own).chain(prefixed)
+    let former = setting.former().map(|it| it.environment_variable());
+    former.into_iter().chain([own]).chain(prefixed)
 }
 
 /// Whether this is a variable that Kubernetes injects for a Service, such as `DMQ_SERVICE_HOST`,

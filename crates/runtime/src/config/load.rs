@@ -52,8 +52,8 @@ fn finish(table: &Table, ignored: &Ignored, file: Option<PathBuf>) -> Result<Con
     let mut config = validate::validate(table, &ignored.empty, file)?;
     config.warnings.extend(ignored.repeated.iter().map(|key| {
         format!(
-            "ignoring one value of `{key}`: the file sets it twice, with dots and nested; remove \
-             one of the two"
+            "ignoring one value of `{key}`: the file sets it twice, with dots and nested, or under \
+             its former name; remove one of the two"
         )
     }));
     Ok(config)
@@ -98,7 +98,10 @@ fn flatten(
     if let Some(key) = find(path) {
         let (value, origin) = (normalize_list(key, tree), origin.clone());
         if value.is_null() {
-            ignored.empty.push(path.to_owned());
+            ignored.empty.push(key.path.to_owned());
+        } else if path != key.path && table.contains_key(key.path) {
+            // The current name takes precedence over the former one.
+            ignored.repeated.push(key.path);
         } else if table.insert(key.path, RawValue { value, origin }).is_some() {
             ignored.repeated.push(key.path);
         }
@@ -213,13 +216,12 @@ fn parse(key: &Setting, text: &str, origin: &Origin) -> Result<Value, ConfigErro
 }
 
 fn find(path: &str) -> Option<&'static Setting> {
-    SETTINGS.iter().find(|key| key.path == path)
+    SETTINGS.iter().find(|key| key.paths().any(|it| it == path))
 }
 
 fn is_section(path: &str) -> bool {
-    SETTINGS.iter().any(|key| {
-        key.path
-            .strip_prefix(path)
+    SETTINGS.iter().flat_map(Setting::paths).any(|key| {
+        key.strip_prefix(path)
             .is_some_and(|rest| rest.starts_with('.'))
     })
 }

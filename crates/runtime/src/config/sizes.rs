@@ -1,4 +1,4 @@
-//! Validation of the `kafka.sizes.*` keys.
+//! Validation of the `kafka.brokers.*` keys.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,20 +8,23 @@ use dmq_metadata::ListenerName;
 use dmq_settings::Setting;
 use dmq_settings::sizes::{self, Conflict, ListenerTls, Protocol};
 use dmq_settings::table::{
-    KAFKA_SIZES_CA_FILE as CA_FILE, KAFKA_SIZES_CERTIFICATE_FILE as CERTIFICATE_FILE,
-    KAFKA_SIZES_ELECTION_WAIT_MS, KAFKA_SIZES_INTERVAL_MS, KAFKA_SIZES_KEY_FILE as KEY_FILE,
-    KAFKA_SIZES_LISTENER as LISTENER, KAFKA_SIZES_SASL_MECHANISM as MECHANISM,
-    KAFKA_SIZES_SASL_PASSWORD_FILE as PASSWORD_FILE, KAFKA_SIZES_SASL_USER as USER,
-    KAFKA_SIZES_SECURITY_PROTOCOL as PROTOCOL, KAFKA_SIZES_VERIFY_HOSTNAME,
+    KAFKA_BROKERS_CA_FILE as CA_FILE, KAFKA_BROKERS_CERTIFICATE_FILE as CERTIFICATE_FILE,
+    KAFKA_BROKERS_CONNECT, KAFKA_BROKERS_ELECTION_WAIT_MS, KAFKA_BROKERS_INTERVAL_MS,
+    KAFKA_BROKERS_KEY_FILE as KEY_FILE, KAFKA_BROKERS_LISTENER as LISTENER,
+    KAFKA_BROKERS_SASL_MECHANISM as MECHANISM, KAFKA_BROKERS_SASL_PASSWORD_FILE as PASSWORD_FILE,
+    KAFKA_BROKERS_SASL_USER as USER, KAFKA_BROKERS_SECURITY_PROTOCOL as PROTOCOL,
+    KAFKA_BROKERS_VERIFY_HOSTNAME,
 };
 
 use super::values::Values;
 use super::{ConfigError, TlsConfig, TlsFile};
 
-/// How the controller asks Kafka brokers for sizes.
+/// How the controller connects to Kafka brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SizesConfig {
-    pub listener: ListenerName,
+    /// `None` if the controller finds a listener itself. There is then no `login`, and `tls` has
+    /// the node's own files, for the listeners that use TLS.
+    pub listener: Option<ListenerName>,
     pub interval: Duration,
     pub election_wait: Duration,
     pub tls: Option<BrokerTls>,
@@ -46,7 +49,13 @@ pub struct BrokerLogin {
 }
 
 impl SizesConfig {
-    /// Returns Kafka's name for the security protocol.
+    /// Whether the controller finds a listener itself. No administrator has then asked for the
+    /// connection, so nothing may depend on it.
+    pub fn is_automatic(&self) -> bool {
+        self.listener.is_none()
+    }
+
+    /// Returns Kafka's name for the security protocol of a named listener.
     pub fn protocol(&self) -> &'static str {
         match (&self.login, &self.tls) {
             (None, None) => "PLAINTEXT",
@@ -57,13 +66,23 @@ impl SizesConfig {
     }
 }
 
-/// Returns `None` if sizes are off. `own` is the TLS of the node's Kafka listener.
+/// Returns `None` if the connection is off. `own` is the TLS of the node's Kafka listener.
 pub(super) fn read(
     values: &Values<'_>,
     own: Option<&TlsConfig>,
 ) -> Result<Option<SizesConfig>, ConfigError> {
-    let Some(name) = values.text(LISTENER)? else {
+    if !values.flag(KAFKA_BROKERS_CONNECT)? {
         return Ok(None);
+    }
+    let automatic = SizesConfig {
+        listener: None,
+        interval: values.millis(KAFKA_BROKERS_INTERVAL_MS)?,
+        election_wait: values.millis(KAFKA_BROKERS_ELECTION_WAIT_MS)?,
+        tls: own.and_then(mutual_tls),
+        login: None,
+    };
+    let Some(name) = values.text(LISTENER)? else {
+        return Ok(Some(automatic));
     };
     let rule = "the name of one of the brokers' listeners, such as PLAINTEXT or BROKER";
     let listener = ListenerName::parse(&name).map_err(|_| values.invalid(LISTENER, &name, rule))?;
@@ -71,12 +90,20 @@ pub(super) fn read(
     // With SASL, the user identifies the controller.
     let tls = has_tls.then(|| tls(values, own, !has_sasl));
     Ok(Some(SizesConfig {
-        listener,
-        interval: values.millis(KAFKA_SIZES_INTERVAL_MS)?,
-        election_wait: values.millis(KAFKA_SIZES_ELECTION_WAIT_MS)?,
+        listener: Some(listener),
         login: has_sasl.then(|| login(values)).transpose()?,
         tls: tls.transpose()?,
+        ..automatic
     }))
+}
+
+/// The node shows its certificate only to a host that its own CA vouches for.
+fn mutual_tls(own: &TlsConfig) -> Option<BrokerTls> {
+    Some(BrokerTls {
+        authorities: own.files.authorities.clone()?,
+        identity: Some((own.files.certificate.clone(), own.files.key.clone())),
+        verifies_hostname: true,
+    })
 }
 
 fn protocol(values: &Values<'_>, own: Option<&TlsConfig>) -> Result<Protocol, ConfigError> {
@@ -109,7 +136,7 @@ fn tls(
     Ok(BrokerTls {
         authorities: required(authorities, CA_FILE)?,
         identity: file(CERTIFICATE_FILE)?.zip(file(KEY_FILE)?).or(default),
-        verifies_hostname: values.flag(KAFKA_SIZES_VERIFY_HOSTNAME)?,
+        verifies_hostname: values.flag(KAFKA_BROKERS_VERIFY_HOSTNAME)?,
     })
 }
 
@@ -134,14 +161,14 @@ fn login(values: &Values<'_>) -> Result<BrokerLogin, ConfigError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Sources, load};
+    use crate::config::{Config, Sources, load};
 
-    const NODE: &str = "dmq.kraft.node-id=1 kafka.port=9193 kafka.sizes.listener=broker";
+    const NODE: &str = "dmq.kraft.node-id=1 kafka.port=9193 kafka.brokers.listener=broker";
     const TLS: &str = "tls.kafka.mode=required tls.kafka.certificate-file=/own.pem \
                        tls.kafka.key-file=/own.key tls.kafka.ca-file=/ca.pem";
     const SASL: &str = "sasl-user=dmq sasl-password-file=/password";
 
-    /// A key without a dot is under `kafka.sizes`.
+    /// A key without a dot is under `kafka.brokers`.
     fn read(flags: &[&str]) -> Result<SizesConfig, String> {
         let pairs = [NODE].iter().chain(flags).flat_map(|it| it.split(' '));
         let pairs = pairs.map(|pair| pair.split_once('=').unwrap());
@@ -150,7 +177,7 @@ mod tests {
             let prefix = if key.contains('.') {
                 ""
             } else {
-                "kafka.sizes."
+                "kafka.brokers."
             };
             (format!("{prefix}{key}"), value.to_owned())
         });
@@ -160,6 +187,64 @@ mod tests {
         });
         let config = config.map_err(|error| error.to_string())?;
         Ok(config.sizes().unwrap().clone())
+    }
+
+    fn from_file(yaml: &str, variables: &[(&str, &str)]) -> Config {
+        let node = "dmq.kraft: {node-id: 1, cluster.nodes: [{id: 1, host: a, port: 9093}]}";
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, format!("{node}\nkafka.port: 9193\n{yaml}")).unwrap();
+        let owned = |pair: &(&str, &str)| (pair.0.to_owned(), pair.1.to_owned());
+        let sources = Sources {
+            file: Some(file.path().to_owned()),
+            environment: variables.iter().map(owned).collect(),
+            flags: Vec::new(),
+        };
+        load(&sources).unwrap()
+    }
+
+    #[test]
+    fn connection_is_automatic_unless_turned_off() {
+        let config = from_file("kafka.brokers.interval-ms: 500", &[]);
+        assert!(config.sizes().unwrap().is_automatic() && config.warnings.is_empty());
+        let off = from_file("kafka.brokers: {connect: false, listener: A}", &[]);
+        assert_eq!(off.sizes(), None);
+    }
+
+    #[test]
+    fn automatic_connection_gets_no_credential_but_the_nodes_certificate() {
+        let own = "tls.kafka: {mode: required, certificate-file: /a, key-file: /b, ca-file: /c}";
+        let given = "kafka.brokers: {sasl-user: dmq, sasl-password-file: /d, certificate-file: /e, \
+                     key-file: /f, ca-file: /g, verify-hostname: false}";
+        let config = from_file(&format!("{own}\n{given}"), &[]);
+        assert_eq!(config.sizes(), from_file(own, &[]).sizes());
+        let sizes = config.sizes().unwrap();
+        assert!(sizes.login.is_none() && sizes.tls.as_ref().unwrap().verifies_hostname);
+        assert!(config.warnings[0].contains("`kafka.brokers.listener` is not set"));
+    }
+
+    #[test]
+    fn former_names_work_and_yield_to_the_current_ones() {
+        let former = ("DMQ_KAFKA_SIZES_LISTENER", "A");
+        let both = [
+            ("DMQ_KAFKA_SIZES_LISTENER", "B"),
+            ("DMQ_KAFKA_BROKERS_LISTENER", "A"),
+        ];
+        for (yaml, variables, warnings) in [
+            ("kafka.sizes.listener: A", &[][..], 0),
+            ("kafka: {sizes: {listener: A}}", &[], 0),
+            ("kafka.brokers.listener: A\nkafka.sizes.listener: B", &[], 1),
+            (
+                "kafka: {sizes.listener: B}\nkafka.brokers.listener: A",
+                &[],
+                1,
+            ),
+            ("kafka.brokers.listener: B", &[former], 0),
+            ("", &both, 0),
+        ] {
+            let config = from_file(yaml, variables);
+            assert_eq!(config.sizes().unwrap().listener, "A".parse().ok(), "{yaml}");
+            assert_eq!(config.warnings.len(), warnings, "{yaml}");
+        }
     }
 
     #[test]
@@ -178,7 +263,7 @@ mod tests {
         for (flags, protocol) in cases {
             let config = read(flags).unwrap();
             assert_eq!(config.protocol(), protocol, "{flags:?}");
-            assert_eq!(config.listener.as_str(), "BROKER");
+            assert_eq!(config.listener.unwrap().as_str(), "BROKER");
         }
     }
 
@@ -199,9 +284,12 @@ mod tests {
     #[test]
     fn incomplete_or_contradictory_keys_are_rejected() {
         let cases: [(&[&str], &str); 7] = [
-            (&[SASL], "`kafka.sizes.ca-file`"),
-            (&[TLS, "sasl-user=dmq"], "`kafka.sizes.sasl-password-file`"),
-            (&[TLS, "key-file=/key"], "`kafka.sizes.certificate-file`"),
+            (&[SASL], "`kafka.brokers.ca-file`"),
+            (
+                &[TLS, "sasl-user=dmq"],
+                "`kafka.brokers.sasl-password-file`",
+            ),
+            (&[TLS, "key-file=/key"], "`kafka.brokers.certificate-file`"),
             (&[TLS, SASL, "sasl-mechanism=GSSAPI"], "PLAIN or SCRAM"),
             (&[SASL, "security-protocol=SSL"], "sasl-user` is set"),
             (

@@ -1,26 +1,25 @@
 //! Warns about keys that are present but have no effect. They are valid, so the node starts, but a
 //! template that renders an empty value must not silently disable security.
 
-use dmq_settings::Setting;
 use dmq_settings::table::{
-    ADMIN_TOKEN_FILE, AUTH_FILE, CLUSTER_ID, COMPAT_DMQ_JAVA, KAFKA_PORT, KAFKA_SASL_MECHANISMS,
-    KAFKA_SASL_PLAIN_USERS_FILE, KAFKA_SIZES_LISTENER, KAFKA_SSL_PRINCIPAL_MAPPING_RULES,
+    ADMIN_TOKEN_FILE, AUTH_FILE, CLUSTER_ID, COMPAT_DMQ_JAVA, KAFKA_BROKERS_LISTENER, KAFKA_PORT,
+    KAFKA_SASL_MECHANISMS, KAFKA_SASL_PLAIN_USERS_FILE, KAFKA_SSL_PRINCIPAL_MAPPING_RULES,
     KAFKA_SUPER_USERS, SETTINGS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE, TLS_MANAGEMENT_CA_FILE,
     TLS_MANAGEMENT_MODE, TLS_PEERS_MODE, TLS_SERVER_CA_FILE, TLS_SERVER_MODE,
     WRONG_TOKENS_PER_SECOND,
 };
+use dmq_settings::{Setting, sizes};
 
 use super::sources::Table;
 use super::values::display;
 
 /// Settings that enable the rest of their section, each with the value that enables it.
-const SWITCHES: [(Setting, &str); 7] = [
+const SWITCHES: [(Setting, &str); 6] = [
     (TLS_PEERS_MODE, "required"),
     (TLS_SERVER_MODE, "required"),
     (TLS_MANAGEMENT_MODE, "required"),
     (TLS_KAFKA_MODE, "required"),
     (KAFKA_PORT, "9193"),
-    (KAFKA_SIZES_LISTENER, "<a listener of the brokers>"),
     (COMPAT_DMQ_JAVA, "true"),
 ];
 
@@ -57,7 +56,10 @@ const EFFECTS: [(Setting, &str); 15] = [
     (KAFKA_PORT, "Kafka brokers are not served"),
     (KAFKA_SUPER_USERS, "the Kafka port has no super users"),
     (KAFKA_SASL_MECHANISMS, "the Kafka port does not use SASL"),
-    (KAFKA_SIZES_LISTENER, "partition sizes are unknown"),
+    (
+        KAFKA_BROKERS_LISTENER,
+        "the controller uses only a listener that needs no password",
+    ),
     (COMPAT_DMQ_JAVA, "Java brokers and clients are not served"),
 ];
 
@@ -68,7 +70,12 @@ pub(super) fn of(table: &Table, empty: &[String]) -> Vec<String> {
     let off = SWITCHES
         .iter()
         .filter_map(|(switch, on)| without_switch(table, switch, on));
-    let unused = [without_tokens, without_plain, without_client_certificates];
+    let unused = [
+        without_tokens,
+        without_plain,
+        without_client_certificates,
+        without_broker_listener,
+    ];
     let unused = unused.iter().filter_map(|check| check(table));
     empty.chain(off).chain(unused).collect()
 }
@@ -134,6 +141,21 @@ fn without_client_certificates(table: &Table) -> Option<String> {
     (is_set_on_listener(table, key) && !table.contains_key(ca_file.path)).then(|| {
         let effect = effect(&ca_file);
         format!("ignoring `{key}`: `{ca_file}` is not set, so {effect}")
+    })
+}
+
+fn without_broker_listener(table: &Table) -> Option<String> {
+    let listener = KAFKA_BROKERS_LISTENER;
+    let keys = sizes::SECURITY
+        .into_iter()
+        .filter(|key| is_set_on_listener(table, *key));
+    let ignored: Vec<String> = keys.map(|key| format!("`{key}`")).collect();
+    (!ignored.is_empty() && !table.contains_key(listener.path)).then(|| {
+        let effect = effect(&listener);
+        format!(
+            "ignoring {}: `{listener}` is not set, so {effect}",
+            ignored.join(", ")
+        )
     })
 }
 

@@ -1,42 +1,45 @@
 //! The controller's connections to Kafka brokers.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use dmq_api::files::text;
 use dmq_kafka::client::log_dirs::{self, Version};
 use dmq_kafka::client::log_ends::Inquiry;
-use dmq_kafka::client::{ClientError, Login, Opening, RESPONSE_BYTES_MAX, Step};
+use dmq_kafka::client::{ClientError, IdentityCheck, Opening, RESPONSE_BYTES_MAX, Step, discovery};
 use dmq_metadata::longest_log::SHORT_WAIT;
-use dmq_metadata::{Broker, Listener};
-use dmq_settings::table::{
-    KAFKA_SIZES_LISTENER, KAFKA_SIZES_SASL_PASSWORD_FILE, KAFKA_SIZES_SECURITY_PROTOCOL,
-};
-use rustls::ClientConfig;
+use dmq_metadata::{Broker, BrokerId, ClusterId, Listener};
+use dmq_settings::table::{KAFKA_BROKERS_LISTENER, KAFKA_BROKERS_SECURITY_PROTOCOL};
+use futures::stream::{FuturesUnordered, StreamExt as _};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsConnector;
 
 use super::Report;
+use super::credentials::read_files;
 use super::source::{Connection, Question, Source, Stream, blocking};
-use crate::config::{SizesConfig, authority, file_watcher, without_brackets};
+use crate::config::{SizesConfig, authority, without_brackets};
 use crate::net::tls::kafka::client as tls;
 
 /// Covers connecting, logging in and the response.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(15);
-const OPENING_BYTES_MAX: u32 = 64 << 10;
-const PASSWORD_BYTES_MAX: u32 = 16 << 10;
+/// How long a listener has before the next one is tried too.
+const HEAD_START: Duration = Duration::from_secs(1);
+/// `DescribeCluster` lists all brokers.
+const OPENING_BYTES_MAX: u32 = 1 << 20;
 
-/// Asks brokers on the configured listener.
+/// Asks brokers on the configured listener, or on one that it finds.
 pub(super) struct Client {
-    config: Arc<SizesConfig>,
+    pub(super) config: Arc<SizesConfig>,
+    cluster: ClusterId,
     core: OneCore,
+    /// The brokers that are used although they denied the latest check of their ID.
+    unconfirmed: Mutex<BTreeSet<BrokerId>>,
 }
 
 /// Runs logins and decoding one at a time. After a failover, all brokers need them at once, and
@@ -85,11 +88,6 @@ impl From<String> for Failure {
     }
 }
 
-/// Checks that the certificates and the password are usable. Blocks while it reads them.
-pub fn check_files(config: &SizesConfig) -> Result<(), String> {
-    read_files(config).map(drop)
-}
-
 #[async_trait]
 impl Source for Client {
     async fn ask(
@@ -97,11 +95,7 @@ impl Source for Client {
         connection: &mut Option<Connection>,
         question: Question,
     ) -> Result<Report, String> {
-        let listener = listener(&self.config, &question.broker)?;
-        let fetched = timeout(TIMEOUT, self.fetch(connection, listener, &question)).await;
-        let fetched =
-            fetched.unwrap_or_else(|_| Err(format!("timed out after {TIMEOUT:?}").into()));
-        let (version, response) = fetched.map_err(|failure| self.explain_at(listener, failure))?;
+        let (version, response) = self.fetch(connection, &question).await?;
         let decode = move || {
             let read = log_dirs::read(version, &response, &question.image, question.broker.id);
             let found = read.map_err(|error| error.to_string());
@@ -110,16 +104,27 @@ impl Source for Client {
                 None => Report::of(found, &question.image, question.broker.id),
             })
         };
-        self.core.run(decode).await?
+        let report = self.core.run(decode).await?;
+        if report.is_err() {
+            // On a new connection, a preferred listener may give the controller more rights.
+            *connection = None;
+        }
+        report
     }
 }
 
 impl Client {
-    pub(super) fn new(config: &SizesConfig) -> Self {
+    pub(super) fn new(config: &SizesConfig, cluster: ClusterId) -> Self {
         Self {
             config: Arc::new(config.clone()),
+            cluster,
             core: OneCore::new(),
+            unconfirmed: Mutex::default(),
         }
+    }
+
+    pub(super) fn is_unconfirmed(&self, broker: BrokerId) -> bool {
+        self.unconfirmed().contains(&broker)
     }
 
     /// Runs the inquiries on `kept` or a new connection, which is kept only if they succeed. After a
@@ -131,52 +136,104 @@ impl Client {
         inquiries: &mut [Inquiry],
         wait: Duration,
     ) -> Result<(), String> {
-        let listener = listener(&self.config, broker)?;
+        let started = Instant::now();
+        let mut connection = match kept.take() {
+            Some(connection) => connection,
+            None => self.connect(broker, wait.min(SHORT_WAIT)).await?,
+        };
         let exchanges = async {
-            let mut connection = match kept.take() {
-                Some(connection) => connection,
-                None => within(SHORT_WAIT, Box::pin(self.connect(listener))).await?,
-            };
-            for inquiry in inquiries {
+            for inquiry in &mut *inquiries {
                 while let Some(request) = inquiry.request()? {
                     let response = exchange(&mut connection.stream, &request, RESPONSE_BYTES_MAX);
                     inquiry.receive(&within(SHORT_WAIT, response).await?)?;
                 }
             }
-            *kept = Some(connection);
             Ok::<(), Failure>(())
         };
-        let done = within(wait, Box::pin(exchanges)).await;
-        done.map_err(|failure| self.explain_at(listener, failure))
+        let mut done = within(wait.saturating_sub(started.elapsed()), Box::pin(exchanges)).await;
+        // A broker ignores a throttled connection for a while, which looks like a timeout.
+        if inquiries.iter().any(Inquiry::is_throttled) {
+            done = Err(ClientError::Throttled.into());
+        }
+        done.map_err(|failure| self.explain(&connection.listener, failure))?;
+        *kept = Some(connection);
+        Ok(())
     }
 
     /// Leaves a connection in `kept` only after a complete exchange.
     async fn fetch(
         &self,
         kept: &mut Option<Connection>,
-        listener: &Listener,
         question: &Question,
-    ) -> Result<(Version, Vec<u8>), Failure> {
+    ) -> Result<(Version, Vec<u8>), String> {
+        let started = Instant::now();
+        let left = || TIMEOUT.saturating_sub(started.elapsed());
         loop {
             let (mut connection, is_new) = match kept.take() {
                 Some(connection) => (connection, false),
-                None => (self.connect(listener).await?, true),
+                None => (self.connect(&question.broker, left()).await?, true),
             };
             let version = connection.version;
-            let request = log_dirs::request(version, &question.image, question.only.as_deref())?;
-            match exchange(&mut connection.stream, &request, RESPONSE_BYTES_MAX).await {
+            let request = log_dirs::request(version, &question.image, question.only.as_deref());
+            let request = request.map_err(|error| error.to_string())?;
+            let response = exchange(&mut connection.stream, &request, RESPONSE_BYTES_MAX);
+            match within(left(), response).await {
                 Ok(response) => {
                     *kept = Some(connection);
                     return Ok((version, response));
                 }
                 // A broker closes idle connections, and those whose SASL session has expired.
                 Err(Failure::Io(_)) if !is_new => {}
-                Err(failure) => return Err(failure),
+                Err(failure) => return Err(self.explain(&connection.listener, failure)),
             }
         }
     }
 
-    async fn connect(&self, listener: &Listener) -> Result<Connection, Failure> {
+    /// Returns the first connection on which the broker confirms its identity. The attempts overlap,
+    /// so that a listener behind a firewall does not use up `wait`.
+    async fn connect(&self, broker: &Broker, wait: Duration) -> Result<Connection, String> {
+        let mut attempts = FuturesUnordered::new();
+        for (rank, listener) in (0..).zip(listeners(&self.config, broker)?) {
+            let attempt = async move {
+                if rank > 0 {
+                    sleep(HEAD_START * rank).await;
+                }
+                let mut connection = self.open(listener).await?;
+                self.identify(&mut connection, broker.id).await?;
+                Ok(connection)
+            };
+            attempts.push(async move { (listener, within(wait, Box::pin(attempt)).await) });
+        }
+        // Sorted, so that the same failures give the same message, which is logged only once.
+        let mut errors = BTreeSet::new();
+        while let Some((listener, outcome)) = attempts.next().await {
+            match outcome {
+                Ok(connection) => return Ok(connection),
+                Err(failure) => errors.insert(self.explain(listener, failure)),
+            };
+        }
+        Err(Vec::from_iter(errors).join(". "))
+    }
+
+    async fn identify(&self, connection: &mut Connection, broker: BrokerId) -> Result<(), Failure> {
+        let mut check = IdentityCheck::new(&self.cluster, broker);
+        while let Some(request) = check.request()? {
+            let response = exchange(&mut connection.stream, &request, OPENING_BYTES_MAX).await?;
+            match check.receive(&response) {
+                // The ACLs that 0.4.0 asked for lack this right, and an upgrade must not end the
+                // comparison of logs.
+                Err(ClientError::IdentityDenied) if !self.config.is_automatic() => {
+                    self.unconfirmed().insert(broker);
+                    return Ok(());
+                }
+                outcome => outcome?,
+            }
+        }
+        self.unconfirmed().remove(&broker);
+        Ok(())
+    }
+
+    async fn open(&self, listener: &Listener) -> Result<Connection, Failure> {
         let config = Arc::clone(&self.config);
         let (tls, login) = self.core.run(move || read_files(&config)).await??;
         let host = without_brackets(listener.host.as_str());
@@ -185,7 +242,7 @@ impl Client {
             format!("failed to connect ({error}); check that the nodes can reach this listener")
         })?;
         socket.set_nodelay(true)?;
-        let mut stream: Box<dyn Stream> = match tls {
+        let mut stream: Box<dyn Stream> = match tls.filter(|_| has_tls(listener)) {
             Some(tls) => {
                 let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
                 let connector = TlsConnector::from(Arc::new(tls));
@@ -197,20 +254,31 @@ impl Client {
         loop {
             let (request, opening) = match step {
                 Step::Send(request, opening) => (request, opening),
-                Step::Ready(version) => return Ok(Connection { stream, version }),
+                Step::Ready(version) => {
+                    return Ok(Connection {
+                        stream,
+                        version,
+                        listener: listener.clone(),
+                    });
+                }
             };
             let response = exchange(&mut stream, &request, OPENING_BYTES_MAX).await?;
             step = self.core.run(move || opening.receive(&response)).await??;
         }
     }
 
-    fn explain_at(&self, listener: &Listener, failure: Failure) -> String {
-        let address = authority(without_brackets(listener.host.as_str()), listener.port);
-        format!("{address}: {}", self.explain(failure))
+    fn unconfirmed(&self) -> MutexGuard<'_, BTreeSet<BrokerId>> {
+        self.unconfirmed
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn explain(&self, failure: Failure) -> String {
-        match (failure, &self.config.tls) {
+    fn explain(&self, listener: &Listener, failure: Failure) -> String {
+        let address = authority(without_brackets(listener.host.as_str()), listener.port);
+        let reason = match (
+            failure,
+            self.config.tls.as_ref().filter(|_| has_tls(listener)),
+        ) {
             (Failure::Other(reason), _) => reason,
             (Failure::Io(error), None) => format!("the connection was lost ({})", error.kind()),
             // A broker that rejects a client certificate may close before its alert is read.
@@ -220,8 +288,13 @@ impl Client {
                     format!("the connection was lost ({kind}); {fix}")
                 })
             }
-        }
+        };
+        format!("{address}: {reason}")
     }
+}
+
+fn has_tls(listener: &Listener) -> bool {
+    listener.security_protocol.as_str().ends_with("SSL")
 }
 
 async fn within<T>(
@@ -232,13 +305,25 @@ async fn within<T>(
     done.unwrap_or_else(|_| Err("timed out".to_owned().into()))
 }
 
-/// A registration chooses the address, but never the protocol.
-fn listener<'a>(config: &SizesConfig, broker: &'a Broker) -> Result<&'a Listener, String> {
-    let (name, expected) = (&config.listener, config.protocol());
+/// Returns the listeners to try. A registration never chooses the protocol of a named one.
+fn listeners<'a>(config: &SizesConfig, broker: &'a Broker) -> Result<Vec<&'a Listener>, String> {
+    if broker.fenced || broker.kafka.is_none() {
+        return Err("the broker is not an online Kafka broker".to_owned());
+    }
+    let Some(name) = &config.listener else {
+        let found = discovery::listeners(broker, config.tls.is_some());
+        if found.is_empty() {
+            return Err(format!(
+                "each of the broker's listeners needs credentials; set `{KAFKA_BROKERS_LISTENER}`"
+            ));
+        }
+        return Ok(found);
+    };
+    let expected = config.protocol();
     let Some(listener) = broker.listeners.iter().find(|it| it.name == *name) else {
         let names: Vec<&str> = broker.listeners.iter().map(|it| it.name.as_str()).collect();
         return Err(format!(
-            "the broker has no listener {name}; set `{KAFKA_SIZES_LISTENER}` to one of {}",
+            "the broker has no listener {name}; set `{KAFKA_BROKERS_LISTENER}` to one of {}",
             names.join(", ")
         ));
     };
@@ -246,10 +331,10 @@ fn listener<'a>(config: &SizesConfig, broker: &'a Broker) -> Result<&'a Listener
     if found.as_str() != expected {
         return Err(format!(
             "the listener {name} uses {found}, but the nodes expect {expected}; if the broker is \
-             right, set `{KAFKA_SIZES_SECURITY_PROTOCOL}: {found}`"
+             right, set `{KAFKA_BROKERS_SECURITY_PROTOCOL}: {found}`"
         ));
     }
-    Ok(listener)
+    Ok(vec![listener])
 }
 
 /// Sends a frame, and returns the response without its length prefix.
@@ -278,109 +363,5 @@ async fn exchange(
     Ok(response)
 }
 
-fn read_files(config: &SizesConfig) -> Result<(Option<ClientConfig>, Option<Login>), String> {
-    let tls = config.tls.as_ref().map(tls::load).transpose();
-    let login = config.login.as_ref().map(|login| {
-        password(&login.password_file).map(|password| Login {
-            mechanism: login.mechanism,
-            user: login.user.clone(),
-            password,
-            nonce: format!("{:032x}", rand::random::<u128>()),
-        })
-    });
-    Ok((tls.map_err(|error| error.to_string())?, login.transpose()?))
-}
-
-fn password(file: &Path) -> Result<String, String> {
-    let unusable = |reason: &str| {
-        let file = file.display();
-        format!("cannot use `{KAFKA_SIZES_SASL_PASSWORD_FILE}` ({file}): {reason}")
-    };
-    let bytes = file_watcher::read(file, PASSWORD_BYTES_MAX).map_err(|error| error.to_string());
-    let content = bytes.and_then(|bytes| text::decode(&bytes));
-    let content = content.map_err(|reason| unusable(&reason))?;
-    match content.trim_end_matches(['\r', '\n']) {
-        "" => Err(unusable("the file contains no password")),
-        lines if lines.contains('\n') => Err(unusable("the file has more than one line")),
-        password => Ok(password.to_owned()),
-    }
-}
-
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::config::{BrokerTls, TlsFile};
-    use crate::sizes::fixture::Cluster;
-
-    #[test]
-    fn registration_cannot_choose_the_protocol() {
-        let cluster = Cluster::new();
-        let broker = cluster.image.brokers().next().unwrap();
-        let mut config = SizesConfig {
-            listener: "BROKER".parse().unwrap(),
-            interval: Duration::ZERO,
-            election_wait: Duration::ZERO,
-            tls: None,
-            login: None,
-        };
-        assert_eq!(listener(&config, broker).unwrap().port, 9092);
-        config.tls = Some(BrokerTls {
-            authorities: TlsFile {
-                setting: "",
-                path: "ca.pem".into(),
-            },
-            identity: None,
-            verifies_hostname: true,
-        });
-        let error = listener(&config, broker).unwrap_err();
-        assert!(error.contains("uses PLAINTEXT, but the nodes expect SSL"));
-        config.listener = "CLIENT".parse().unwrap();
-        let error = listener(&config, broker).unwrap_err();
-        assert!(error.ends_with("`kafka.sizes.listener` to one of BROKER"));
-    }
-
-    #[tokio::test]
-    async fn response_must_be_complete_and_within_the_limit() {
-        let receive = async |bytes: &[u8]| {
-            let mut stream = tokio::io::join(bytes, tokio::io::sink());
-            exchange(&mut stream, b"request", 2).await
-        };
-        assert!(matches!(receive(b"\0\0\0\x02abc").await, Ok(body) if body == b"ab"));
-        assert!(matches!(receive(b"\0\0\0\x02a").await, Err(Failure::Io(_))));
-        let large = receive(b"\0\0\0\x03abc").await;
-        assert!(matches!(large, Err(Failure::Other(text)) if text.ends_with("the limit is 2")));
-    }
-
-    #[tokio::test]
-    async fn abandoned_work_keeps_the_core_until_it_is_done() {
-        let (core, (finish, finished)) = (OneCore::new(), std::sync::mpsc::channel::<()>());
-        let mut first = Box::pin(core.run(move || finished.recv()));
-        assert!(futures::poll!(&mut first).is_pending());
-        drop(first);
-        assert_eq!(core.0.available_permits(), 0);
-        drop(finish);
-        assert_eq!(core.run(|| 7).await, Ok(7));
-    }
-
-    #[test]
-    fn password_file_is_read_as_editors_save_it() {
-        let read = |content: &[u8]| {
-            let file = tempfile::NamedTempFile::new().unwrap();
-            std::fs::write(&file, content).unwrap();
-            password(file.path())
-        };
-        assert_eq!(read("\u{feff} s é\r\n".as_bytes()).unwrap(), " s é");
-        assert_eq!(read(b"\xff\xfes\0\n\0").unwrap(), "s");
-        for (content, cause) in [
-            (&b"\n"[..], "no password"),
-            (b"secret\nsecret", "more than one line"),
-            (b"secret\xe9", "UTF-8"),
-        ] {
-            let error = read(content).unwrap_err();
-            assert!(
-                error.contains(cause) && !error.contains("secret"),
-                "{error}"
-            );
-        }
-    }
-}
+mod tests;

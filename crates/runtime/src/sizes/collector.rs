@@ -12,6 +12,7 @@ use futures::future::join_all;
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinHandle;
 
+use super::backoff::Failures;
 use super::source::{Connection, Question, Source};
 use super::{Report, Snapshot, uptime};
 
@@ -41,6 +42,8 @@ impl Scope {
 pub(super) struct Collector {
     source: Arc<dyn Source>,
     image: ControllerImage,
+    /// Whether a broker that fails gets a backoff, and delays or blocks no caller.
+    is_automatic: bool,
     slots: Mutex<Slots>,
 }
 
@@ -61,6 +64,8 @@ struct State {
     /// When the latest completed request for all partitions was sent, even if it failed.
     asked_at: Option<Instant>,
     in_flight_since: Option<Instant>,
+    /// The failures since the last request that succeeded.
+    failures: Option<Failures>,
 }
 
 /// The outcome of one kind of request. A small one can succeed while the full one keeps failing.
@@ -72,10 +77,11 @@ struct Latest {
 }
 
 impl Collector {
-    pub(super) fn new(source: Arc<dyn Source>, image: ControllerImage) -> Self {
+    pub(super) fn new(source: Arc<dyn Source>, image: ControllerImage, is_automatic: bool) -> Self {
         Self {
             source,
             image,
+            is_automatic,
             slots: Mutex::default(),
         }
     }
@@ -83,10 +89,11 @@ impl Collector {
     /// Asks the brokers whose last request is older than `max_age`, and waits for up to `wait`.
     pub(super) async fn refresh(&self, max_age: Duration, wait: Duration) {
         let (now, (_, slots)) = (Instant::now(), self.sync());
-        let is_due = |slot: &Slot| {
-            lock(&slot.state)
+        let is_due = |slot: &Slot| match self.failures(slot) {
+            Some(failures) => failures.is_retry_due(uptime()),
+            None => lock(&slot.state)
                 .asked_at
-                .is_none_or(|at| at + max_age < now)
+                .is_none_or(|at| at + max_age < now),
         };
         let due = slots.values().filter(|slot| is_due(slot));
         let requests = due.map(|slot| self.ask(slot, None, wait, &is_due));
@@ -100,11 +107,12 @@ impl Collector {
         mut wanted: BTreeMap<BrokerId, Vec<PartitionKey>>,
         wait: Duration,
     ) {
-        let always = |_: &Slot| true;
+        // The full request does the retrying.
+        let is_due = |slot: &Slot| self.failures(slot).is_none();
         let ((_, slots), mut requests) = (self.sync(), Vec::new());
         for (id, slot) in &slots {
             match wanted.remove(id) {
-                Some(only) => requests.push(self.ask(slot, Some(only), wait, &always)),
+                Some(only) => requests.push(self.ask(slot, Some(only), wait, &is_due)),
                 None => lock(&slot.state).moving = Latest::default(),
             }
         }
@@ -113,10 +121,14 @@ impl Collector {
 
     /// Leaves out the reports that have reached the age `expiry`.
     pub(super) fn snapshot(&self, scope: Scope, expiry: Duration) -> Snapshot {
-        let (Some(image), slots) = self.sync() else {
-            return Snapshot::unknown(NOT_CONTROLLER);
+        let unknown = |reason: &str| Snapshot {
+            is_collected: !self.is_automatic,
+            ..Snapshot::unknown(reason)
         };
-        let mut snapshot = Snapshot::unknown(NO_BROKER);
+        let (Some(image), slots) = self.sync() else {
+            return unknown(NOT_CONTROLLER);
+        };
+        let mut snapshot = unknown(NO_BROKER);
         snapshot.now = uptime();
         for broker in image.brokers() {
             let (report, error) = match slots.get(&broker.id) {
@@ -137,6 +149,10 @@ impl Collector {
         let (_, slots) = self.sync();
         let has_failed = |slot: &&Arc<Slot>| lock(&slot.state).error().is_some();
         slots.values().filter(has_failed).count()
+    }
+
+    fn failures(&self, slot: &Slot) -> Option<Failures> {
+        lock(&slot.state).failures.filter(|_| self.is_automatic)
     }
 
     /// Keeps a slot for each online Kafka broker, and only on the controller. A broker that has
@@ -166,7 +182,8 @@ impl Collector {
         wait: Duration,
         is_due: &(dyn Fn(&Slot) -> bool + Sync),
     ) {
-        let is_slow = lock(&slot.state).delay(Scope::of(only.as_deref())) >= wait;
+        let is_slow = self.failures(slot).is_some()
+            || lock(&slot.state).delay(Scope::of(only.as_deref())) >= wait;
         let connection = Arc::clone(&slot.connection);
         let turn = if is_slow {
             connection.try_lock_owned().ok()
@@ -225,6 +242,10 @@ impl Slot {
         let (broker, mut state) = (self.broker.id.0, lock(&self.state));
         let before = state.error().map(str::to_owned);
         state.in_flight_since = None;
+        let sent_at = uptime().saturating_sub(started.elapsed());
+        state.failures = outcome
+            .is_err()
+            .then(|| Failures::after(state.failures, sent_at, uptime()));
         if matches!(scope, Scope::All) {
             state.asked_at = Some(started);
         }

@@ -1,5 +1,7 @@
 //! A cluster for tests: Kafka brokers 1 to 4, and a topic with three partitions on broker 1.
 
+use std::time::Duration;
+
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
 use dmq_metadata::{
     AlterReassignment, BrokerId, BrokerIncarnation, BrokerSession, Command, CreateTopic,
@@ -7,11 +9,43 @@ use dmq_metadata::{
     Partition, PartitionId, PartitionKey, RegisterBroker, TopicConfigs, TopicId, TopicLayout,
     TopicRef, UpdatePartition,
 };
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
 use uuid::Uuid;
 
+use crate::config::SizesConfig;
 use crate::handle::CommandRequest;
 
 const TOPIC: TopicId = TopicId(Uuid::from_u128(100));
+pub(super) const VERSIONS: &[u8] = b"\0\0\0\x12\0\0\0\0\0\x01\0\x23\0\x01\0\x05";
+
+pub(super) fn config(listener: Option<&str>) -> SizesConfig {
+    SizesConfig {
+        listener: listener.map(|name| name.parse().unwrap()),
+        interval: Duration::from_hours(1),
+        election_wait: Duration::ZERO,
+        tls: None,
+        login: None,
+    }
+}
+
+/// Accepts a connection as a broker that confirms its identity.
+pub(super) async fn accept(listener: &TcpListener) -> TcpStream {
+    let (mut stream, _) = listener.accept().await.unwrap();
+    respond(&mut stream, VERSIONS).await;
+    respond(&mut stream, VERSIONS).await;
+    stream
+}
+
+pub(super) async fn respond(stream: &mut TcpStream, response: &[u8]) {
+    let mut request = vec![0; stream.read_u32().await.unwrap() as usize];
+    stream.read_exact(&mut request).await.unwrap();
+    let length = u32::try_from(response.len()).unwrap().to_be_bytes();
+    stream
+        .write_all(&[&length[..], response].concat())
+        .await
+        .unwrap();
+}
 
 pub(super) fn key(partition: u32) -> PartitionKey {
     (TOPIC, PartitionId(partition))

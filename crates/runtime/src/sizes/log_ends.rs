@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use dmq_kafka::client::advice::grant_on_topics;
+use dmq_kafka::client::discovery;
 use dmq_kafka::client::log_ends::Inquiry;
+use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::longest_log::{LogEnd, Questions};
-use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Image, PartitionKey, TopicId};
+use dmq_metadata::{Broker, BrokerEpoch, BrokerId, ClusterId, Image, PartitionKey, TopicId};
 use futures::future::join_all;
 
 use super::client::Client;
@@ -21,6 +24,8 @@ type Errors = BTreeMap<BrokerId, (BrokerEpoch, String)>;
 pub(crate) struct Found {
     pub(crate) ends: Vec<(BrokerId, PartitionKey, LogEnd)>,
     pub(crate) denied: BTreeSet<TopicId>,
+    /// The brokers for which a request failed or was denied.
+    pub(super) failed: BTreeSet<BrokerId>,
 }
 
 pub(crate) struct LogEndClient {
@@ -31,13 +36,23 @@ pub(crate) struct LogEndClient {
 }
 
 impl LogEndClient {
-    pub(super) fn new(config: &SizesConfig) -> Self {
+    pub(super) fn new(config: &SizesConfig, cluster: ClusterId) -> Self {
         Self {
             election_wait: config.election_wait,
             interval: config.interval,
-            client: Client::new(config),
+            client: Client::new(config, cluster),
             errors: Mutex::default(),
         }
+    }
+
+    pub(crate) fn is_automatic(&self) -> bool {
+        self.client.config.is_automatic()
+    }
+
+    /// Whether there is a listener to try. It may still turn out to be unreachable.
+    pub(crate) fn has_listener(&self, image: &Image) -> bool {
+        let has_certificate = self.client.config.tls.is_some();
+        !self.is_automatic() || discovery::any_listener(image, has_certificate).is_some()
     }
 
     /// Asks all brokers at once, and returns what they have reported within `wait`.
@@ -52,6 +67,7 @@ impl LogEndClient {
         for found in join_all(requests).await {
             all.ends.extend(found.ends);
             all.denied.extend(found.denied);
+            all.failed.extend(found.failed);
         }
         all
     }
@@ -91,16 +107,19 @@ impl LogEndClient {
             .collect();
         let topic = denied.first().and_then(|id| image.topic_by_id(*id));
         let denial = topic.map(|topic| {
-            let topic = &topic.name;
-            format!(
-                "the broker denied access to topic {topic}; allow the nodes' principal the \
-                 operation READ on all topics"
-            )
+            let fix = grant_on_topics(AclOperation::Read);
+            format!("the broker denied access to topic {}; {fix}", topic.name)
         });
-        self.record(broker, denial.or(outcome.err()));
+        let error = denial.or(outcome.err());
+        let failed = error.iter().map(|_| broker.id).collect();
+        self.record(broker, error);
         let ends = inquiries.into_iter().flat_map(|it| it.ends);
         let ends = ends.map(|(key, end)| (broker.id, key, end)).collect();
-        Found { ends, denied }
+        Found {
+            ends,
+            denied,
+            failed,
+        }
     }
 
     fn record(&self, broker: &Broker, error: Option<String>) {

@@ -7,7 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use dmq_detector::stalls::{Mark, Question, Reading};
+use dmq_kafka::client::advice::grant_on_topics;
 use dmq_kafka::client::log_ends::Inquiry;
+use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::longest_log::LogEnd;
 use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Image, LeaderEpoch, PartitionKey, TopicId};
 use tokio::task::JoinSet;
@@ -99,8 +101,9 @@ impl OffsetProbes {
             .find_map(|id| image.topic_by_id(*id))?;
         Some(format!(
             "stalled replication of topic {} would be detected late, because a broker denied \
-             ListOffsets; allow the nodes' principal the operation DESCRIBE on all topics",
-            topic.name
+             ListOffsets; {}",
+            topic.name,
+            grant_on_topics(AclOperation::Describe)
         ))
     }
 }

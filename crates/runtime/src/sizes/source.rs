@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use dmq_kafka::client::log_dirs::Version;
-use dmq_metadata::{Broker, Image, PartitionKey};
+use dmq_metadata::{Broker, Image, Listener, PartitionKey};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::Report;
@@ -27,10 +27,11 @@ pub(super) trait Source: Send + Sync {
     ) -> Result<Report, String>;
 }
 
-/// A connection on which the controller has logged in.
+/// A connection on which the controller has logged in, and checked the broker's identity.
 pub(super) struct Connection {
     pub(super) stream: Box<dyn Stream>,
     pub(super) version: Version,
+    pub(super) listener: Listener,
 }
 
 pub(super) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}

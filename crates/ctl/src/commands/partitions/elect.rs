@@ -35,7 +35,7 @@ pub(crate) struct Elect {
     all: bool,
     /// Elect leaders for offline partitions, even replicas that are out of sync. Acknowledged
     /// records that the new leader lacks are lost. Shows the log ends and elects the longest log if
-    /// the nodes have `kafka.sizes.listener` and the right to read the topic.
+    /// the controller can connect to the brokers and may read the topic.
     #[arg(long)]
     unclean: bool,
     /// Show the result without changing anything.

@@ -13,12 +13,16 @@ use super::*;
 use crate::client::tests::response;
 
 fn inquiry(leader_epoch: u32) -> Inquiry {
+    inquiry_under(None, leader_epoch)
+}
+
+fn inquiry_under(leader: Option<u32>, leader_epoch: u32) -> Inquiry {
     let partition = Partition {
         topic_id: TopicId::default(),
         partition_id: PartitionId(0),
         replicas: Vec::new(),
         isr: Vec::new(),
-        leader: None,
+        leader: leader.map(dmq_metadata::BrokerId),
         leader_epoch: LeaderEpoch(leader_epoch),
         partition_epoch: PartitionEpoch(0),
         recovery: LeaderRecovery::Recovered,
@@ -170,5 +174,35 @@ fn inquiry_of_offsets_never_fetches() {
         assert_eq!(request.topics[0].partitions[0].current_leader_epoch, 5);
         inquiry.receive(&listed(7, 0)).unwrap();
         assert_eq!((inquiry.request(), inquiry.ends[0].1.offset), (Ok(None), 7));
+    }
+}
+
+#[test]
+fn throttled_fetch_is_retried_and_then_fails() {
+    let empty = FetchResponse::default().with_throttle_time_ms(500);
+    let empty = response::<FetchRequest>(&empty, FETCH_VERSION);
+    let [mut served, mut starved] = [inquiry(1), inquiry(1)];
+    for inquiry in [&mut served, &mut starved] {
+        inquiry.receive(&listed(7, 0)).unwrap();
+        let request = inquiry.request();
+        for _ in 1..THROTTLED_FETCHES_MAX {
+            inquiry.receive(&empty).unwrap();
+            assert_eq!(inquiry.request(), request);
+        }
+    }
+    served.receive(&fetched(Ok((0, 7)))).unwrap();
+    assert_eq!(served.ends[0].1.epoch, Some(LeaderEpoch(0)));
+    assert_eq!(starved.receive(&empty), Err(ClientError::Throttled));
+    assert!(starved.ends.is_empty());
+}
+
+#[test]
+fn partition_with_a_leader_gets_a_fetch_and_a_result() {
+    for (offset, epoch) in [(7, Some(LeaderEpoch(5))), (0, None)] {
+        let mut inquiry = inquiry_under(Some(1), 5);
+        inquiry.receive(&listed(offset, 0)).unwrap();
+        inquiry.receive(&fetched(Ok((0, 0)))).unwrap();
+        let offset = offset.cast_unsigned();
+        assert_eq!(inquiry.ends[0].1, LogEnd { epoch, offset });
     }
 }

@@ -218,7 +218,7 @@ impl Layout {
             format!(
                 "kafka:\n  port: {port}\n  initial-replication-factor: {KAFKA_BROKERS}\n  \
                  super-users: User:ANONYMOUS\n  \
-                 sizes:\n    listener: PLAINTEXT\n    interval-ms: {SIZES_INTERVAL_MS}\n"
+                 brokers:\n    listener: PLAINTEXT\n    interval-ms: {SIZES_INTERVAL_MS}\n"
             )
         });
         format!(

@@ -251,11 +251,35 @@ fn sizes_add_only_variables_and_optional_secrets() {
     assert_eq!(template(&cluster, off), without);
 }
 
+/// Nodes of 0.4.0 read only the former variables.
+#[test]
+fn current_key_names_give_the_same_pods_and_override_the_former_ones() {
+    let former = with_sizes(json!({}), "listener=A sasl-user=dmq sasl-password-file=a/b");
+    let mut current = with_sizes(json!({}), "listener=B");
+    for (key, value) in &former.spec.config {
+        let key = key.replace("sizes", "brokers");
+        current.spec.config.insert(key, value.clone());
+    }
+    assert_eq!(invalid(&current, &settings()), [""; 0]);
+    assert_eq!(template(&current, LISTENING), template(&former, LISTENING));
+}
+
+#[test]
+fn automatic_connection_can_be_tuned_or_turned_off_without_a_listener() {
+    let mut cluster = with_sizes(json!({}), "interval-ms=1000");
+    let key = "kafka.brokers.connect".to_owned();
+    cluster.spec.config.insert(key, "false".to_owned());
+    assert_eq!(invalid(&cluster, &settings()), [""; 0]);
+    let variable = json!({"name": "DMQ_KAFKA_BROKERS_CONNECT", "value": "false"});
+    let pod = template(&cluster, LISTENING).to_string();
+    assert!(pod.contains(&variable.to_string()), "{pod}");
+}
+
 #[test]
 fn sizes_that_would_stop_a_node_or_have_no_effect_are_rejected() {
     let (tls, plain) = (json!({}), json!({"tls": {"mode": "Disabled"}}));
     for (kafka, keys, part) in [
-        (&tls, "interval-ms=1000", "listener] is not set"),
+        (&tls, "ca-file=a/b", "listener] is not set"),
         (&tls, "listener=kafka:9092", "brokers' listeners"),
         (&tls, "listener=A listner=B", "unknown"),
         (&tls, "listener=A interval-ms=1s", "whole number"),

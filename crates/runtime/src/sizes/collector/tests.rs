@@ -47,7 +47,7 @@ impl Test {
         let shared = Arc::clone(&cluster);
         let image = Box::new(move || lock(&shared).as_ref().map(|it| it.image.clone()));
         Self {
-            collector: Collector::new(brokers.clone(), image),
+            collector: Collector::new(brokers.clone(), image, false),
             expiry,
             brokers,
             cluster,
@@ -166,4 +166,31 @@ async fn sample_of_a_move_does_not_clear_the_failure_of_a_full_request() {
     assert_eq!(test.sizes(Scope::Moving)[0], Some(1));
     assert_eq!(test.reason(), "broker 1: too large");
     assert_eq!(test.collector.failing_brokers(), 1);
+}
+
+#[tokio::test]
+async fn automatic_connection_that_fails_backs_off_and_holds_nothing_up() {
+    let mut test = Test::new(0, LONG);
+    test.collector.is_automatic = true;
+    let (_, slots) = test.collector.sync();
+    let slot = &slots[&BrokerId(1)];
+    slot.record(Scope::All, Instant::now(), Err("denied".to_owned()));
+    let fail_at = |at| {
+        lock(&slot.state)
+            .failures
+            .replace(Failures::after(None, at, at))
+    };
+    assert!(fail_at(LONG).is_some());
+    test.collector.refresh(Duration::ZERO, LONG).await;
+    let wanted = [(BrokerId(1), vec![key(0)])].into();
+    test.collector.refresh_moving(wanted, LONG).await;
+    assert_eq!(lock(&slot.state).in_flight_since, None);
+    assert!(!test.collector.snapshot(Scope::All, LONG).is_collected);
+
+    // The retry comes before the next interval, and the caller does not wait for it.
+    fail_at(Duration::ZERO);
+    test.collector.refresh(LONG, LONG).await;
+    test.brokers.gate.add_permits(1);
+    test.until([Some(1); 4]).await;
+    assert!(test.collector.failures(slot).is_none());
 }

@@ -1,23 +1,15 @@
 //! Probes sockets on which the test responds as a broker.
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 
 use super::*;
-use crate::config::SizesConfig;
-use crate::sizes::fixture::{Cluster, key};
+use crate::sizes::fixture::{Cluster, accept, config, key, respond};
 
-const VERSIONS: &[u8] = b"\0\0\0\x12\0\0\0\0\0\x01\0\x23\0\x01\0\x05";
 const TOPIC_AUTHORIZATION_FAILED: u8 = 29;
 
 fn probes() -> OffsetProbes {
-    OffsetProbes::new(Arc::new(LogEndClient::new(&SizesConfig {
-        listener: "BROKER".parse().unwrap(),
-        interval: Duration::from_hours(1),
-        election_wait: Duration::ZERO,
-        tls: None,
-        login: None,
-    })))
+    let client = LogEndClient::new(&config(None), "dmq".parse().unwrap());
+    OffsetProbes::new(Arc::new(client))
 }
 
 async fn listen(cluster: &mut Cluster, id: u32) -> TcpListener {
@@ -32,22 +24,6 @@ fn question(broker: u32) -> Question {
         mark: Mark::LogEnd,
         partitions: vec![(key(0), LeaderEpoch(3))],
     }
-}
-
-async fn accept(listener: &TcpListener) -> TcpStream {
-    let (mut stream, _) = listener.accept().await.unwrap();
-    respond(&mut stream, VERSIONS).await;
-    stream
-}
-
-async fn respond(stream: &mut TcpStream, response: &[u8]) {
-    let mut request = vec![0; stream.read_u32().await.unwrap() as usize];
-    stream.read_exact(&mut request).await.unwrap();
-    let length = u32::try_from(response.len()).unwrap().to_be_bytes();
-    stream
-        .write_all(&[&length[..], response].concat())
-        .await
-        .unwrap();
 }
 
 fn listed(offset: u64, error: u8) -> Vec<u8> {

@@ -32,13 +32,13 @@ pub(crate) fn explain(error: &io::Error, tls: &BrokerTls) -> Option<String> {
     use CertificateError::{NotValidForName, NotValidForNameContext, UnknownIssuer};
     Some(match error.get_ref()?.downcast_ref::<Error>()? {
         Error::InvalidCertificate(UnknownIssuer) => format!(
-            "the broker's certificate is not from a CA in `{}`; set `kafka.sizes.ca-file` \
+            "the broker's certificate is not from a CA in `{}`; set `kafka.brokers.ca-file` \
              to a file that has its CA",
             tls.authorities.setting
         ),
         Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }) => {
             "the broker's certificate does not cover this host; reissue it, or set \
-             `kafka.sizes.verify-hostname: false`"
+             `kafka.brokers.verify-hostname: false`"
                 .to_owned()
         }
         error @ Error::InvalidCertificate(_) => {
@@ -52,7 +52,7 @@ pub(crate) fn explain(error: &io::Error, tls: &BrokerTls) -> Option<String> {
 }
 
 pub(crate) const CLIENT_CERTIFICATE_FIX: &str = "if the listener requires a client certificate, \
-    set `kafka.sizes.certificate-file` to one that it trusts and that allows client authentication";
+    set `kafka.brokers.certificate-file` to one that it trusts and that allows client authentication";
 
 fn verifier(tls: &BrokerTls) -> Result<Arc<dyn ServerCertVerifier>, TlsFileError> {
     let (file, mut roots) = (&tls.authorities, RootCertStore::empty());

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use dmq_import::{Directory, list};
+use dmq_kafka::client::{advice, discovery};
 use dmq_kafka::migrate::import::Position;
 use dmq_metadata::{BrokerId, ClusterId, Image, MIN_INSYNC_REPLICAS, Scope};
 
@@ -86,6 +87,7 @@ pub(super) fn reminders(image: &Image, voters: &BTreeSet<u32>) -> String {
                 .to_owned(),
         );
     }
+    lines.extend(connection(image));
     let base = image.kafka_id_base();
     lines.push(format!(
         "node N will have the Kafka ID {base} + N. Running brokers find the nodes only at the \
@@ -106,6 +108,26 @@ pub(super) fn reminders(image: &Image, voters: &BTreeSet<u32>) -> String {
         ));
     }
     lines.join("\n")
+}
+
+/// Describes the controller's connection to the brokers, which KRaft does not have.
+fn connection(image: &Image) -> Option<String> {
+    let purpose = "to elect the longest log after a power cut and to detect stalled replication";
+    if let Some(listener) = discovery::any_listener(image, true) {
+        let condition = match listener.security_protocol.as_str() {
+            "SSL" => " if the nodes have `tls.kafka.ca-file`",
+            _ => "",
+        };
+        return Some(format!(
+            "the controller will connect to the brokers' listener {}{condition}, {purpose}. Let the \
+             nodes reach it, and run `dmqctl check` after the move",
+            listener.name
+        ));
+    }
+    let steps = advice::setup_steps(image).join("\n  ");
+    (!steps.is_empty()).then(|| {
+        format!("warning: the controller needs a login on the brokers, {purpose}. After the move:\n  {steps}")
+    })
 }
 
 pub(super) fn next_steps(output: &Path, cluster: &ClusterId) -> String {

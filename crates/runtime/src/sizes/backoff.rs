@@ -1,0 +1,200 @@
+//! When an automatic connection that fails is retried, and when elections stop waiting for it.
+//! A time is a `Duration` since an origin that the caller chooses.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use dmq_metadata::longest_log::Questions;
+use dmq_metadata::{BrokerEpoch, BrokerId, Image, PartitionKey};
+
+use super::log_ends::Found;
+
+/// The backoff is the time for which requests have been failing, divided by this.
+const BACKOFF_DIVISOR: u32 = 4;
+const BACKOFF_MAX: Duration = Duration::from_mins(1);
+/// A broker opens its port only after it is unfenced, so its first failures prove nothing.
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(8);
+
+/// Requests that have failed in a row.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Failures {
+    first_sent_at: Duration,
+    last_failed_at: Duration,
+}
+
+impl Failures {
+    pub(super) fn after(earlier: Option<Self>, sent_at: Duration, now: Duration) -> Self {
+        Self {
+            first_sent_at: earlier.map_or(sent_at, |it| it.first_sent_at),
+            last_failed_at: now,
+        }
+    }
+
+    pub(super) fn is_retry_due(self, now: Duration) -> bool {
+        now >= self.last_failed_at + (self.span() / BACKOFF_DIVISOR).min(BACKOFF_MAX)
+    }
+
+    fn span(self) -> Duration {
+        self.last_failed_at.saturating_sub(self.first_sent_at)
+    }
+}
+
+/// The online brokers that fail to report the log ends of offline partitions.
+#[derive(Default)]
+pub(crate) struct ElectionRetries(BTreeMap<BrokerId, Asked>);
+
+struct Asked {
+    epoch: BrokerEpoch,
+    partitions: BTreeSet<PartitionKey>,
+    /// `None` if this round skips the broker.
+    sent_at: Option<Duration>,
+    failures: Option<Failures>,
+}
+
+impl ElectionRetries {
+    /// Starts a round, and removes the questions for the brokers that are in their backoff. A restart
+    /// or an additional partition starts over, because the cause of the failures may not apply to it.
+    pub(crate) fn start(&mut self, image: &Image, questions: &mut Questions, now: Duration) {
+        let before = std::mem::take(&mut self.0);
+        let is_offline = |key: &PartitionKey| {
+            image
+                .partition(key.0, key.1)
+                .is_some_and(|it| it.leader.is_none())
+        };
+        questions.retain(|id, keys| {
+            let partitions: BTreeSet<_> = keys.iter().copied().filter(is_offline).collect();
+            let Some(broker) = image.broker(*id).filter(|_| !partitions.is_empty()) else {
+                return true;
+            };
+            let epoch = broker.epoch;
+            let same = before
+                .get(id)
+                .filter(|it| it.epoch == epoch && partitions.is_subset(&it.partitions));
+            let failures = same.and_then(|it| it.failures);
+            let sent_at = failures
+                .is_none_or(|it| it.is_retry_due(now))
+                .then_some(now);
+            self.0.insert(
+                *id,
+                Asked {
+                    epoch,
+                    partitions,
+                    sent_at,
+                    failures,
+                },
+            );
+            sent_at.is_some()
+        });
+    }
+
+    /// Ends the round, and returns the brokers that are no longer worth waiting for.
+    pub(crate) fn finish(&mut self, found: &Found, now: Duration) -> BTreeSet<BrokerId> {
+        // A broker with many partitions can time out, and still make progress in every round.
+        let responsive: BTreeSet<BrokerId> = found.ends.iter().map(|(id, ..)| *id).collect();
+        let mut unreachable = BTreeSet::new();
+        for (id, asked) in &mut self.0 {
+            if let Some(sent_at) = asked.sent_at {
+                let has_failed = found.failed.contains(id) && !responsive.contains(id);
+                // A round lasts as long as its slowest broker, so a single one proves nothing.
+                let failed_at = asked.failures.map_or(sent_at, |_| now);
+                asked.failures =
+                    has_failed.then(|| Failures::after(asked.failures, sent_at, failed_at));
+            }
+            if asked
+                .failures
+                .is_some_and(|it| it.span() >= UNREACHABLE_AFTER)
+            {
+                unreachable.insert(*id);
+            }
+        }
+        unreachable
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_metadata::longest_log::LogEnd;
+
+    use super::*;
+    use crate::sizes::fixture::{Cluster, key};
+
+    const BROKER: BrokerId = BrokerId(2);
+
+    /// A broker that is asked about offline partitions, and fails.
+    struct Rounds {
+        cluster: Cluster,
+        retries: ElectionRetries,
+        keys: Vec<PartitionKey>,
+        found: Found,
+        requests: usize,
+    }
+
+    impl Rounds {
+        fn new() -> Self {
+            let mut cluster = Cluster::new();
+            cluster.fence(1);
+            Self {
+                cluster,
+                retries: ElectionRetries::default(),
+                keys: vec![key(0)],
+                found: Found {
+                    failed: [BROKER].into(),
+                    ..Found::default()
+                },
+                requests: 0,
+            }
+        }
+
+        /// Runs a round between two seconds, and returns whether the broker is then unreachable.
+        fn run(&mut self, start: u64, end: u64) -> bool {
+            let mut questions = [(BROKER, self.keys.clone())].into();
+            self.retries.start(
+                &self.cluster.image,
+                &mut questions,
+                Duration::from_secs(start),
+            );
+            self.requests += questions.len();
+            self.retries
+                .finish(&self.found, Duration::from_secs(end))
+                .contains(&BROKER)
+        }
+    }
+
+    #[test]
+    fn failing_broker_is_unreachable_within_seconds_and_then_rarely_asked() {
+        let mut rounds = Rounds::new();
+        for second in 0..3_600 {
+            assert_eq!(rounds.run(second, second), second >= 9, "{second}");
+        }
+        assert!((60..90).contains(&rounds.requests), "{}", rounds.requests);
+    }
+
+    #[test]
+    fn single_failure_proves_nothing_however_long_its_round() {
+        let mut rounds = Rounds::new();
+        assert_eq!([rounds.run(0, 15), rounds.run(15, 20)], [false, true]);
+    }
+
+    #[test]
+    fn progress_a_restart_or_another_partition_starts_over() {
+        const END: LogEnd = LogEnd {
+            epoch: None,
+            offset: 0,
+        };
+        let changes: [fn(&mut Rounds); 4] = [
+            |it| it.found.failed.clear(),
+            |it| it.found.ends.push((BROKER, key(0), END)),
+            |it| it.keys.push(key(1)),
+            |it| {
+                it.cluster.fence(BROKER.0);
+                it.cluster.register(BROKER.0);
+            },
+        ];
+        for change in changes {
+            let mut rounds = Rounds::new();
+            assert_eq!([rounds.run(0, 5), rounds.run(5, 10)], [false, true]);
+            change(&mut rounds);
+            assert!(!rounds.run(20, 20));
+        }
+    }
+}

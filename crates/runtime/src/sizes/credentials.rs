@@ -1,0 +1,75 @@
+//! Reads the certificates and the password with which the controller connects to brokers.
+
+use std::path::Path;
+
+use dmq_api::files::text;
+use dmq_kafka::client::Login;
+use dmq_settings::table::KAFKA_BROKERS_SASL_PASSWORD_FILE;
+use rustls::ClientConfig;
+
+use crate::config::{SizesConfig, file_watcher};
+use crate::net::tls::kafka::client as tls;
+
+const PASSWORD_BYTES_MAX: u32 = 16 << 10;
+
+/// Checks that the certificates and the password are usable. Blocks while it reads them.
+pub fn check_files(config: &SizesConfig) -> Result<(), String> {
+    read_files(config).map(drop)
+}
+
+pub(super) fn read_files(
+    config: &SizesConfig,
+) -> Result<(Option<ClientConfig>, Option<Login>), String> {
+    let tls = config.tls.as_ref().map(tls::load).transpose();
+    let login = config.login.as_ref().map(|login| {
+        password(&login.password_file).map(|password| Login {
+            mechanism: login.mechanism,
+            user: login.user.clone(),
+            password,
+            nonce: format!("{:032x}", rand::random::<u128>()),
+        })
+    });
+    Ok((tls.map_err(|error| error.to_string())?, login.transpose()?))
+}
+
+fn password(file: &Path) -> Result<String, String> {
+    let unusable = |reason: &str| {
+        let file = file.display();
+        format!("cannot use `{KAFKA_BROKERS_SASL_PASSWORD_FILE}` ({file}): {reason}")
+    };
+    let bytes = file_watcher::read(file, PASSWORD_BYTES_MAX).map_err(|error| error.to_string());
+    let content = bytes.and_then(|bytes| text::decode(&bytes));
+    let content = content.map_err(|reason| unusable(&reason))?;
+    match content.trim_end_matches(['\r', '\n']) {
+        "" => Err(unusable("the file contains no password")),
+        lines if lines.contains('\n') => Err(unusable("the file has more than one line")),
+        password => Ok(password.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn password_file_is_read_as_editors_save_it() {
+        let read = |content: &[u8]| {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, content).unwrap();
+            password(file.path())
+        };
+        assert_eq!(read("\u{feff} s é\r\n".as_bytes()).unwrap(), " s é");
+        assert_eq!(read(b"\xff\xfes\0\n\0").unwrap(), "s");
+        for (content, cause) in [
+            (&b"\n"[..], "no password"),
+            (b"secret\nsecret", "more than one line"),
+            (b"secret\xe9", "UTF-8"),
+        ] {
+            let error = read(content).unwrap_err();
+            assert!(
+                error.contains(cause) && !error.contains("secret"),
+                "{error}"
+            );
+        }
+    }
+}
