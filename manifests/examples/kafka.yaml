@@ -24,6 +24,11 @@ spec:
   config:
     # Gives new topics three replicas. It is the controller that applies this default.
     kafka.initial-replication-factor: "3"
+    # The controller would find this listener by itself. Naming it makes an election after an outage
+    # wait for a broker whose DNS record is stale.
+    # The protocol would otherwise be SSL, like that of the controller listener.
+    kafka.brokers.listener: PLAINTEXT
+    kafka.brokers.security-protocol: PLAINTEXT
   pod:
     # Brokers are fenced if the controller is starved of CPU or evicted. The memory limit also sets
     # the state budget; see docs/reference/limits.md.
