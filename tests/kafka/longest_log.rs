@@ -103,6 +103,42 @@ async fn election_waits_for_a_log_recovery_that_outlasts_its_timeout() -> anyhow
     cluster.test(steps).await
 }
 
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn intact_leader_does_not_wait_for_a_follower_that_died_earlier() -> anyhow::Result<()> {
+    // Only the comparison can end the wait before the test times out.
+    let options = QuorumOptions::of(1).with("kafka.brokers.election-wait-ms", "3600000");
+    let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_mixed_brokers()?;
+        cluster.brokers.truncate(2);
+        cluster.start_brokers().await?;
+        for topic in ["cut", "unwritten"] {
+            let configs = json!({"min.insync.replicas": "1"});
+            let body = json!({"topicName": topic, "assignments": [[1, 0]], "configs": configs});
+            cluster
+                .rest()
+                .await?
+                .post("/topics", &body)
+                .await?
+                .success()?;
+            cluster.in_sync(topic).await?;
+        }
+        cluster.run(&["produce", "cut", "a"]).await?;
+        cluster.brokers[0].kill()?;
+        cluster.run(&["produce", "cut", "b"]).await?;
+        // By then, the controller has had three attempts to ask the leader.
+        wait_for_records(cluster, 32).await?;
+        kill_all(cluster).await?;
+        cluster.brokers[1].start()?;
+        cluster.brokers[1].wait_until_ready().await?;
+        cluster.run(&["produce", "unwritten", "a"]).await?;
+        cluster.run(&["produce", "cut", "c"]).await?;
+        cluster.expect_values("cut", "a b c").await
+    };
+    cluster.test(steps).await
+}
+
 async fn get(cluster: &mut Cluster, path: &str) -> anyhow::Result<Value> {
     Ok(cluster.rest().await?.get(path).await?.success()?.json)
 }

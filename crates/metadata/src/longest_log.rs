@@ -4,9 +4,12 @@
 //! unfenced. The controller collects [`LogEnds`], and proposes a [`LogChoice`] when the [`Elector`]
 //! finds it due, or on request. The partition's row is all that a new controller needs to start over.
 
+mod ceilings;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use self::ceilings::Ceilings;
 use crate::command::{Election, Operation};
 use crate::directories::is_available;
 use crate::ids::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId};
@@ -191,8 +194,11 @@ pub struct Elector {
     pub ends: LogEnds,
     /// The topics for which a broker denied the latest request.
     pub denied: BTreeSet<TopicId>,
+    /// The online brokers that the controller has given up asking.
+    pub unreachable: BTreeSet<BrokerId>,
     /// The brokers that are alive, but cannot respond until they have recovered their logs.
     pub starting: BTreeSet<BrokerId>,
+    ceilings: Ceilings,
     /// `None` before the first observation.
     waits: Option<BTreeMap<PartitionKey, Wait>>,
 }
@@ -200,6 +206,9 @@ pub struct Elector {
 #[derive(Clone, Copy, Debug)]
 struct Wait {
     leader_epoch: LeaderEpoch,
+    /// The last known leader when the wait started, if this controller saw that. If it has lost its
+    /// directory since, another replica has that role.
+    last_leader: Option<BrokerId>,
     /// Since when the partition would have a leader without the comparison.
     since: Option<Duration>,
     /// When the broker of a replica was last seen starting.
@@ -234,8 +243,10 @@ impl Elector {
                 .replicas
                 .iter()
                 .any(|id| self.starting.contains(id));
+            let last_leader = partition.last_known_leader().filter(|_| before.is_some());
             let wait = Wait {
                 leader_epoch: partition.leader_epoch,
+                last_leader: old.map_or(last_leader, |it| it.last_leader),
                 since: has_fallback(image, partition).then_some(since),
                 starting_at: is_starting
                     .then_some(now)
@@ -250,7 +261,20 @@ impl Elector {
         self.ends.0.retain(|(key, _), _| waits.contains_key(key));
         let keys: Vec<PartitionKey> = waits.keys().copied().collect();
         self.waits = Some(waits);
-        self.ends.missing(image, &keys)
+        let mut questions = self.ends.missing(image, &keys);
+        // A leader that hangs would delay the elections of its round.
+        if questions.is_empty() {
+            questions = self.ceilings.ask(image, now);
+        }
+        questions
+    }
+
+    /// Stores a response. `image` is the state that was last observed.
+    pub fn record(&mut self, image: &Image, broker: BrokerId, key: PartitionKey, end: LogEnd) {
+        match image.partition(key.0, key.1) {
+            Some(row) if row.leader == Some(broker) => self.ceilings.record(row, end),
+            _ => self.ends.record(image, broker, key, end),
+        }
     }
 
     /// Returns the elections that have all their log ends, or have waited long enough for them.
@@ -284,25 +308,32 @@ impl Elector {
         // Such a topic fails over without waiting for its old leader.
         let is_failover = allows_unclean && !wait.follows_outage;
         let end = |id: BrokerId| self.ends.get(image, partition, id);
+        let best = end(choice.broker);
         let is_missing = |id: &BrokerId| {
             image.broker(*id).is_some()
                 && (!is_failover || is_available(image, partition, *id))
                 && end(*id).is_none()
+                && !self.unreachable.contains(id)
+                && !best.is_some_and(|it| self.ceilings.is_covered(image, partition.key(), *id, it))
         };
         // All brokers have the same ACLs, so the absent ones would deny the request too.
         let is_denied = self.denied.contains(&partition.topic_id)
             && partition.replicas.iter().all(|id| end(*id).is_none());
-        if !partition.replicas.iter().any(is_missing) {
+        // Whatever keeps the controller from the online brokers would keep it from the others.
+        let is_cut_off = candidates(image, partition)
+            .all(|id| self.unreachable.contains(&id) && end(id).is_none());
+        if is_cut_off || !partition.replicas.iter().any(is_missing) {
             Some(Duration::ZERO)
         } else if is_failover || is_denied {
             Some(SHORT_WAIT.min(timeout))
         } else if allows_unclean {
             Some(OUTAGE_WAIT.min(timeout))
         } else {
-            // An empty log is the quickest to recover, and electing it would erase all others.
-            end(choice.broker)
-                .is_none_or(|it| it.offset > 0)
-                .then(|| wait.extended(timeout))
+            // A log on a new disk is empty whatever the partition had, and would erase all others.
+            // Of two replicas, it gets the role of last leader only if the other is empty too.
+            let is_trusted =
+                partition.last_known_leader() == wait.last_leader || partition.replicas.len() == 2;
+            (is_trusted || best.is_none_or(|it| it.offset > 0)).then(|| wait.extended(timeout))
         }
     }
 }

@@ -10,8 +10,9 @@ use crate::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
 use crate::kafka::tests::{kafka_broker, serving_at};
 use crate::longest_log::{Elector, LogEnd};
 use crate::{
-    Batch, BrokerId, BrokerIncarnation, Command, Election, Envelope, FeatureLevel, LeaderEpoch,
-    LogTime, MIN_INSYNC_REPLICAS, RegisterBroker, SetLogComparison, SetQuarantine, audit, balance,
+    AssignDirectories, Batch, BrokerId, BrokerIncarnation, Command, DirectoryAssignment,
+    DirectoryId, Election, Envelope, FeatureLevel, LeaderEpoch, LogTime, MIN_INSYNC_REPLICAS,
+    PartitionId, RegisterBroker, SetLogComparison, SetQuarantine, audit, balance,
 };
 
 const TIMEOUT: u64 = 300;
@@ -88,11 +89,50 @@ impl Scene {
         self.run(Command::UnfenceBrokers(self.cluster.sessions(recovered)));
     }
 
+    /// Starts a fenced broker on a new disk.
+    fn wipe(&mut self, id: u32) {
+        let directory = DirectoryId::from_u128(5_000 + u128::from(id));
+        let mut registration = kafka_broker(id);
+        registration.incarnation = Some(BrokerIncarnation(Uuid::from_u64_pair(2, id.into())));
+        registration.kafka.as_mut().unwrap().directories = vec![directory];
+        self.run(Command::RegisterBroker(registration));
+        self.run(Command::AssignDirectories(AssignDirectories {
+            broker_id: BrokerId(id),
+            epoch: self.cluster.broker(id).epoch,
+            assignments: vec![DirectoryAssignment {
+                topic_id: self.cluster.topic("t").id,
+                partition_id: PartitionId(0),
+                directory,
+            }],
+        }));
+        self.logs[id as usize - 1] = Some(end(0, 0));
+        self.cluster.unfence(id);
+    }
+
+    /// Both followers die, and by second 2 the leader has reported a log that ends at `offset`.
+    fn with_lonely_leader(offset: u64) -> Self {
+        let mut scene = Self::new();
+        scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
+        scene.run(Command::FenceBrokers(scene.cluster.sessions(&[2, 3])));
+        scene.logs = [Some(end(0, offset)); 3];
+        assert_eq!([scene.tick(0), scene.tick(2)], [Some(1); 2]);
+        scene
+    }
+
+    /// The leader crashes in second 10, and returns with a log that ends at `offset`.
+    fn crash_leader(&mut self, offset: u64) {
+        self.cluster.fence(1);
+        self.register(1);
+        self.tick(10);
+        self.logs[0] = Some(end(0, offset));
+        self.cluster.unfence(1);
+    }
+
     fn ask(&mut self, now: Duration) {
         let image = &self.cluster.image;
         for (broker, keys) in self.elector.observe(image, now) {
             if let Some(end) = self.logs[broker.0 as usize - 1] {
-                self.elector.ends.record(image, broker, keys[0], end);
+                self.elector.record(image, broker, keys[0], end);
             }
         }
     }
@@ -207,12 +247,87 @@ fn topic_that_allows_unclean_elections_fails_over_at_once() {
 }
 
 #[test]
-fn empty_log_waits_for_absent_replicas_until_the_topic_allows_the_loss() {
+fn replica_that_left_earlier_is_awaited_only_if_it_may_have_more() {
+    for (unclean, timeout) in [("false", TIMEOUT), ("true", 60)] {
+        for (before, after, wait) in [(0, 0, 0), (5, 5, 0), (5, 9, 0), (5, 4, timeout)] {
+            let mut scene = Scene::with_lonely_leader(before);
+            scene.run(set("t", UNCLEAN, unclean));
+            scene.crash_leader(after);
+            assert_eq!(scene.tick(10).is_some(), wait == 0, "{before} to {after}");
+            assert_eq!(scene.tick(10 + wait), Some(1));
+        }
+    }
+}
+
+#[test]
+fn leaders_are_asked_once_about_a_fenced_broker_and_with_a_backoff_if_that_fails() {
+    let rounds_with_questions = |scene: &mut Scene| {
+        let mut ask = |second| {
+            scene
+                .elector
+                .observe(&scene.cluster.image, Duration::from_secs(second))
+        };
+        (3..100).filter(|second| !ask(*second).is_empty()).count()
+    };
+    let mut scene = Scene::with_lonely_leader(5);
+    assert_eq!(rounds_with_questions(&mut scene), 0);
+    scene.elector = Elector::default();
+    assert_eq!(rounds_with_questions(&mut scene), 5);
+}
+
+#[test]
+fn early_election_never_passes_over_a_longer_log() {
+    let mut early = 0;
+    for seed in 0..200 {
+        let mut rng = Rng::new(seed);
+        let mut scene = Scene::with_lonely_leader(5);
+        let mut written = 5;
+        for second in 3..10 {
+            written += rng.between(0, 2);
+            scene.logs[0] = Some(end(0, written));
+            match rng.below(8) {
+                0 => scene.elector = Elector::default(),
+                // The follower catches up between two rounds.
+                1 => {
+                    scene.cluster.unfence(2);
+                    scene.logs[1] = scene.logs[0];
+                    scene.cluster.fence(2);
+                }
+                _ => {}
+            }
+            scene.tick(second);
+        }
+        scene.crash_leader(rng.between(4, written));
+        if scene.tick(10).is_some() {
+            assert!(
+                scene.logs.iter().all(|it| *it <= scene.logs[0]),
+                "seed {seed}"
+            );
+            early += 1;
+        }
+    }
+    assert!(early > 20, "only {early} early elections");
+}
+
+#[test]
+fn empty_log_in_the_last_leaders_own_directory_waits_only_for_the_timeout() {
     let mut scene = Scene::new();
     scene.logs[0] = Some(end(0, 0));
+    scene.crash(&[1]);
+    let leaders = [0, TIMEOUT - 1, TIMEOUT].map(|second| scene.tick(second));
+    assert_eq!(leaders, [None, None, Some(1)]);
+}
+
+#[test]
+fn new_disks_wait_for_absent_replicas_until_the_topic_allows_the_loss() {
+    let mut scene = Scene::new();
     scene.crash(&[]);
     scene.tick(0);
-    scene.cluster.unfence(1);
+    // In this order, the role of the last leader passes to an empty replica.
+    scene.wipe(2);
+    scene.wipe(1);
+    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
+    scene.elector = Elector::default();
     assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
     scene.run(set("t", UNCLEAN, "true"));
     assert_eq!(scene.tick(9_000), Some(1));
@@ -238,6 +353,25 @@ fn denial_shortens_the_wait() {
     scene.crash(&[1, 2]);
     scene.elector.denied.insert(scene.cluster.topic("t").id);
     assert_eq!([scene.tick(0), scene.tick(5)], [None, Some(1)]);
+}
+
+#[test]
+fn unreachable_broker_is_not_awaited_but_an_absent_one_is_while_any_responds() {
+    for (online, unreachable, leader) in [
+        (&[1, 2, 3][..], &[3][..], Some(2)),
+        (&[1, 2, 3], &[1], Some(3)),
+        (&[1, 2], &[1, 2], Some(1)),
+        (&[1, 2], &[2], None),
+    ] {
+        let mut scene = Scene::new();
+        for id in unreachable {
+            scene.logs[*id as usize - 1] = None;
+        }
+        scene.crash(online);
+        assert_eq!(scene.tick(0), None);
+        scene.elector.unreachable = unreachable.iter().copied().map(BrokerId).collect();
+        assert_eq!(scene.tick(1), leader, "{online:?} {unreachable:?}");
+    }
 }
 
 #[test]

@@ -11,7 +11,7 @@ use dmq_metadata::{
 use tokio::time::sleep;
 
 use crate::handle::{CommandRequest, Handle, HandleError};
-use crate::sizes::{LogEndClient, Sizes, TIMEOUT, blocking};
+use crate::sizes::{ElectionRetries, LogEndClient, Sizes, TIMEOUT, blocking, uptime};
 
 const INTERVAL: Duration = Duration::from_millis(200);
 /// Each offline partition adds this to the interval, which bounds the share of a core that it takes.
@@ -46,6 +46,7 @@ pub async fn run(handle: Handle, sizes: Sizes) {
 async fn lead(handle: &Handle, client: Option<&LogEndClient>) -> Result<(), String> {
     let (term, started) = (handle.status().term, Instant::now());
     let mut elector = Elector::default();
+    let mut retries = ElectionRetries::default();
     loop {
         let (status, view) = (handle.status(), handle.view());
         let is_supported =
@@ -53,6 +54,7 @@ async fn lead(handle: &Handle, client: Option<&LogEndClient>) -> Result<(), Stri
         if !is_supported || !status.is_caught_up_leader() || status.term != term {
             return Ok(());
         }
+        let client = client.filter(|it| it.has_listener(&view.image));
         let enabled = client.is_some();
         let is_stored = view.image.compares_logs() == enabled;
         let offline = u32::try_from(view.image.counts().offline_partitions).unwrap_or(u32::MAX);
@@ -69,7 +71,7 @@ async fn lead(handle: &Handle, client: Option<&LogEndClient>) -> Result<(), Stri
             return Ok(());
         };
         elector.starting = status.starting_brokers.iter().copied().collect();
-        elector = round(handle, client, elector, started.elapsed()).await?;
+        elector = round(handle, client, elector, &mut retries, started.elapsed()).await?;
         sleep(INTERVAL + INTERVAL_PER_PARTITION * offline).await;
     }
 }
@@ -79,20 +81,25 @@ async fn round(
     handle: &Handle,
     client: &LogEndClient,
     mut elector: Elector,
+    retries: &mut ElectionRetries,
     now: Duration,
 ) -> Result<Elector, String> {
     let asked = handle.view();
     let view = Arc::clone(&asked);
     let observe = move || (elector.observe(&view.image, now), elector);
-    let (questions, mut elector) = blocking(observe).await?;
+    let (mut questions, mut elector) = blocking(observe).await?;
+    if client.is_automatic() {
+        retries.start(&asked.image, &mut questions, uptime());
+    }
     let expected: usize = questions.values().map(Vec::len).sum();
     let found = client.ask(&asked.image, questions, TIMEOUT).await;
+    elector.unreachable = retries.finish(&found, uptime());
     let is_incomplete = found.ends.len() < expected;
     let (view, timeout) = (handle.view(), client.election_wait);
     let decide = move || {
         elector.denied = found.denied;
         for (broker, key, end) in found.ends {
-            elector.ends.record(&asked.image, broker, key, end);
+            elector.record(&asked.image, broker, key, end);
         }
         (elector.due(&view.image, now, timeout), elector)
     };
@@ -121,7 +128,7 @@ pub(super) async fn commit(handle: &Handle, command: Command) -> Result<(), Stri
 async fn probe(handle: &Handle, client: &LogEndClient) {
     let (view, is_leader) = (handle.view(), handle.status().is_leader());
     let mut questions = Questions::new();
-    if is_leader {
+    if is_leader && client.has_listener(&view.image) {
         questions.extend(view.image.brokers().filter_map(|broker| {
             let key = view.image.first_partition_on(broker.id)?;
             (broker.is_active() && broker.kafka.is_some()).then(|| (broker.id, vec![key]))
