@@ -89,6 +89,16 @@ pub fn plan_again(job: &MoveJob, observed: Observed<'_>) -> Vec<Command> {
             return vec![draft.into_command()];
         }
     };
+    // A connection that the controller has found by itself raises no check when it fails.
+    let had_sizes = job.progress.completed_bytes > 0 && !job.progress.lacks_sizes;
+    if verifies_balance
+        && had_sizes
+        && !plan.moves.is_empty()
+        && let Some(reason) = &plan.unknown_reason
+    {
+        draft.progress.error = Some(format!("failed to verify the balance: {reason}"));
+        return vec![draft.into_command()];
+    }
     if !plan.moves.is_empty() {
         let left = counted(plan.moves.len() as u64, "partition");
         draft.note(format!("Planned again: {left} left to reassign."));

@@ -61,6 +61,22 @@ fn rebalance_includes_a_broker_that_is_uncordoned_meanwhile() {
 }
 
 #[test]
+fn rebalance_by_bytes_is_not_planned_again_without_sizes() {
+    let mut it = cluster(10);
+    it.set_cordon(5, true);
+    it.measure(100);
+    let id = it.submit(&request(GoalKind::Rebalance, &[]), 1);
+    it.run(id);
+    it.catch_up(it.moving()[0]);
+    it.run(id);
+    it.sizes = Snapshot::default();
+    it.set_cordon(5, false);
+    let error = it.finish(id).unwrap();
+    assert!(error.contains("failed to verify the balance"), "{error}");
+    assert!(it.image.partitions_on_any(&[BrokerId(5)]).is_empty());
+}
+
+#[test]
 fn drain_and_demotion_fail_once_their_broker_is_uncordoned() {
     for kind in [GoalKind::Drain, GoalKind::Demote] {
         let mut it = cluster(2);
