@@ -283,9 +283,6 @@ pub(crate) async fn lag_beyond_kept_log(cluster: &mut Cluster) -> anyhow::Result
 
         cluster.brokers[id].resume()?;
         cluster.is_gone(&deleted).await?;
-        // The pause may have led to a quarantine, and a broker on probation does not lead.
-        let (rest, path) = (cluster.rest().await?, format!("/brokers/{id}/quarantine"));
-        rest.delete(&path).await?.success()?;
         cluster.in_sync(&created).await?;
         ensure!(
             cluster.snapshots_loaded(id) > snapshots,

@@ -35,14 +35,11 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn unreachable_broker_is_quarantined_and_released() -> anyhow::Result<()> {
     let steps = async |cluster: &mut Cluster| {
-        for (id, fault) in [(0, BrokerFault::CutOff), (1, BrokerFault::Vanished)] {
-            fall_sick(cluster, id, fault).await?;
-            recover(cluster, id).await?;
-        }
-        Ok(())
+        fall_sick(cluster, 0, BrokerFault::CutOff).await?;
+        recover(cluster, 0).await
     };
     let name = "unreachable_broker_is_quarantined_and_released";
-    Box::pin(run(name, with_connection(), steps)).await
+    Box::pin(run(name, QuorumOptions::default(), steps)).await
 }
 
 #[tokio::test]
@@ -56,7 +53,7 @@ async fn broker_with_a_hung_disk_is_quarantined_and_released() -> anyhow::Result
         Ok(())
     };
     let name = "broker_with_a_hung_disk_is_quarantined_and_released";
-    Box::pin(run(name, with_connection(), steps)).await
+    Box::pin(run(name, QuorumOptions::default(), steps)).await
 }
 
 #[tokio::test]
@@ -81,7 +78,7 @@ async fn single_replica_stays_writable_in_quarantine() -> anyhow::Result<()> {
         cluster.expect_values("single", "a b c").await
     };
     let name = "single_replica_stays_writable_in_quarantine";
-    Box::pin(run(name, with_connection(), steps)).await
+    Box::pin(run(name, QuorumOptions::default(), steps)).await
 }
 
 #[tokio::test]
@@ -105,7 +102,7 @@ async fn second_failure_ends_the_quarantine() -> anyhow::Result<()> {
         await_release(cluster, 1).await
     };
     let name = "second_failure_ends_the_quarantine";
-    Box::pin(run(name, with_connection(), steps)).await
+    Box::pin(run(name, QuorumOptions::default(), steps)).await
 }
 
 #[tokio::test]
@@ -191,38 +188,34 @@ async fn manual_quarantine_ends_an_outage_after_the_isrs_shrank() -> anyhow::Res
         cluster.run(&["produce", "strict", "a"]).await?;
         expect_no_decision(cluster)
     };
-    let options = QuorumOptions::default().with("kafka.quarantine", "report");
+    let options = without_connection().with("kafka.quarantine", "report");
     let name = "manual_quarantine_ends_an_outage_after_the_isrs_shrank";
     Box::pin(run(name, options, steps)).await
 }
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
-async fn automatic_quarantine_needs_no_connection() -> anyhow::Result<()> {
+async fn cut_off_broker_is_quarantined_without_a_connection() -> anyhow::Result<()> {
     let steps = async |cluster: &mut Cluster| {
         fall_sick(cluster, 0, BrokerFault::CutOff).await?;
-        recover(cluster, 0).await?;
-        fall_sick(cluster, 2, BrokerFault::Disk(DiskFault::Hung)).await?;
-        cluster.brokers[2].heal()?;
-        reach(cluster, 2, QuarantineStage::Probation).await?;
-        dmqctl(cluster, 0, "brokers release 2").await.map(drop)
+        recover(cluster, 0).await
     };
-    let name = "automatic_quarantine_needs_no_connection";
-    Box::pin(run(name, QuorumOptions::default(), steps)).await
+    let name = "cut_off_broker_is_quarantined_without_a_connection";
+    Box::pin(run(name, without_connection(), steps)).await
 }
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
-async fn repeated_pauses_back_off() -> anyhow::Result<()> {
+async fn repeated_hangs_back_off() -> anyhow::Result<()> {
     let steps = async |cluster: &mut Cluster| {
         for strikes in 0..2_u32 {
             warm_up(cluster).await?;
-            cluster.step("pausing broker 2");
-            cluster.brokers[2].pause()?;
+            cluster.step("hanging the disk of broker 2");
+            cluster.brokers[2].inject(BrokerFault::Disk(DiskFault::Hung))?;
             let began = reach(cluster, 2, QuarantineStage::Quarantined).await?;
             ensure!(began.strikes == strikes, "{began:?}");
-            print_stall(cluster, "a pause").await?;
-            cluster.brokers[2].resume()?;
+            print_stall(cluster, "a hung disk").await?;
+            cluster.brokers[2].heal()?;
             let ended = await_probation(cluster, 2).await?;
             let lasted = ended.since_ms - began.since_ms;
             println!("FIGURE quarantine with {strikes} strikes: {lasted} ms");
@@ -230,7 +223,12 @@ async fn repeated_pauses_back_off() -> anyhow::Result<()> {
         }
         dmqctl(cluster, 0, "brokers release 2").await.map(drop)
     };
-    Box::pin(run("repeated_pauses_back_off", with_connection(), steps)).await
+    Box::pin(run(
+        "repeated_hangs_back_off",
+        QuorumOptions::default(),
+        steps,
+    ))
+    .await
 }
 
 #[tokio::test]
@@ -258,12 +256,34 @@ async fn slow_disk_is_reported_but_not_acted_on() -> anyhow::Result<()> {
         expect_no_decision(cluster)
     };
     let name = "slow_disk_is_reported_but_not_acted_on";
-    Box::pin(run(name, with_connection(), steps)).await
+    Box::pin(run(name, QuorumOptions::default(), steps)).await
 }
 
-/// Returns the options of a quorum that may ask the brokers for their log ends.
-fn with_connection() -> QuorumOptions {
-    QuorumOptions::default().with("kafka.sizes.listener", "PLAINTEXT")
+#[tokio::test]
+#[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
+async fn broker_that_kraft_would_keep_is_only_reported() -> anyhow::Result<()> {
+    let steps = async |cluster: &mut Cluster| {
+        inject(cluster, 1, BrokerFault::Disk(DiskFault::HungMetadata)).await?;
+        await_finding(cluster, "it still replicates").await?;
+        cluster.step("pausing the traffic");
+        cluster.run(&["load-finish"]).await?;
+        await_finding(cluster, "nothing shows that it blocks replication").await?;
+        cluster.brokers[1].heal()?;
+        cluster.create("later", LOAD_REPLICAS).await?;
+        cluster.run(&["load-start", "later"]).await?;
+
+        inject(cluster, 2, BrokerFault::Vanished).await?;
+        await_finding(cluster, "broker 2 is fenced").await?;
+        cluster.brokers[2].heal()?;
+        cluster.in_sync("later").await?;
+        expect_no_decision(cluster)
+    };
+    let name = "broker_that_kraft_would_keep_is_only_reported";
+    Box::pin(run(name, QuorumOptions::default(), steps)).await
+}
+
+fn without_connection() -> QuorumOptions {
+    QuorumOptions::default().with("kafka.brokers.connect", "false")
 }
 
 /// Runs the steps of the test `name` on the mixed cluster, and then reads every record back.

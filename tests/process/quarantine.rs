@@ -79,9 +79,9 @@ async fn get(rest: &Rest, path: &str) -> anyhow::Result<String> {
 #[tokio::test]
 #[ignore = "needs the server binary: cargo xtask test process"]
 async fn automatic_quarantine_survives_a_failover_and_ends_when_turned_off() -> anyhow::Result<()> {
-    let mut cluster = Cluster::start(QuorumOptions::of(3), [0; 3]).await?;
+    let mut cluster = Cluster::start(QuorumOptions::of(3), [90, 90, 40]).await?;
     cluster.first_stuck = 2;
-    let metric = r#"dmq_kafka_broker_quarantine{broker="2",stage="QUARANTINED",reason="it has"#;
+    let metric = r#"dmq_kafka_broker_quarantine{broker="2",stage="QUARANTINED",reason="#;
     let old = cluster.until("/metrics", metric).await?;
     cluster
         .until("/topics/t/partitions/2", r#""leaderId":0"#)
@@ -97,9 +97,7 @@ async fn automatic_quarantine_survives_a_failover_and_ends_when_turned_off() -> 
     node.kill()?;
     let new = cluster.until("/metrics", metric).await?;
     let events = "/quorum/health/events";
-    cluster
-        .until(events, "Broker 2 was quarantined (it has")
-        .await?;
+    cluster.until(events, "Broker 2 was quarantined (").await?;
 
     let node = cluster.quorum.node(old)?;
     node.set(MODE, "off");

@@ -8,10 +8,11 @@
     reason = "benchmarks may panic on unexpected errors"
 )]
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use dmq_detector::stalls::{Mark, Mode, Observations, Question, Reading, StallDetector, TICK};
+use dmq_detector::stalls::{
+    Contacts, Mark, Mode, Observations, Question, Reading, StallDetector, TICK, Timeouts,
+};
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
 use dmq_metadata::{
     BrokerId, BrokerIncarnation, BrokerSession, ClusterId, Command, CreateTopic, DirectoryId,
@@ -64,16 +65,19 @@ fn measure(name: &str, mut image: Image, load: Load, mode: Mode) {
     let (mut times, mut requests, mut offsets, mut was_found) = (Vec::new(), 0, 0, false);
     for step in 0..STEPS {
         let end = image.kafka_offset();
-        let fetched: BTreeMap<_, _> = image.brokers().map(|it| (it.id, end)).collect();
+        let contacts = Contacts {
+            fetched: image.brokers().map(|it| (it.id, end)).collect(),
+            heartbeat_ages: image.brokers().map(|it| (it.id, TICK)).collect(),
+        };
         let start = Instant::now();
         let decision = detector.step(&Observations {
             now: TICK * step,
             image: &image,
             mode,
-            session_timeout: Duration::from_secs(9),
+            timeouts: Timeouts::new(Duration::from_secs(9)),
             is_frozen: false,
             is_shutdown_delayed: false,
-            fetched: &fetched,
+            contacts: &contacts,
             readings: &readings,
         });
         times.push(start.elapsed());

@@ -1,4 +1,4 @@
-//! Finds a broker that has a session but cannot do its work, and decides when to quarantine and
+//! Finds a broker that sends heartbeats but cannot do its work, and decides when to quarantine and
 //! release it. See `docs/development/quarantine.md`.
 
 mod finding;
@@ -6,6 +6,7 @@ mod links;
 mod probation;
 mod sample;
 mod symptoms;
+mod timeouts;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,23 +16,18 @@ use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{BrokerId, Command, FeatureLevel, Image, LeaderEpoch, PartitionKey};
 
 pub use self::finding::{Evidence, Finding, Obstacle};
-use self::links::{DOUBT, Links};
+use self::links::Links;
 use self::probation::Probation;
 use self::sample::Sample;
 use self::symptoms::{Diagnosis, Symptoms};
+pub use self::timeouts::Timeouts;
 
 /// The time between steps.
 pub const TICK: Duration = Duration::from_millis(500);
 /// The backoff before the same command is proposed again.
 const RETRY: Duration = Duration::from_secs(2);
-/// Kafka's default `replica.lag.time.max.ms`. A broker that was seen running for less time may be
-/// missing from ISRs because it has restarted, not because a leader has dropped it.
+/// Kafka's default `replica.lag.time.max.ms`, after which a leader drops a follower by itself.
 const ISR_LAG_MAX: Duration = Duration::from_secs(30);
-
-/// Returns how long a broker may make no progress. A longer session declares longer pauses normal.
-pub fn stall_timeout(session_timeout: Duration) -> Duration {
-    (session_timeout / 3).max(Duration::from_secs(3))
-}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mode {
@@ -46,16 +42,24 @@ pub struct Observations<'a> {
     pub now: Duration,
     pub image: &'a Image,
     pub mode: Mode,
-    pub session_timeout: Duration,
+    pub timeouts: Timeouts,
     /// Whether a hold has frozen partition leadership.
     pub is_frozen: bool,
     /// Whether a broker's controlled shutdown is waiting for a quarantined one to rejoin an ISR.
     pub is_shutdown_delayed: bool,
-    /// The offset of each broker's last metadata fetch in this term, or 0 if it has only sent
-    /// heartbeats. Lacks the brokers that are held or are loading a snapshot.
-    pub fetched: &'a BTreeMap<BrokerId, u64>,
+    pub contacts: &'a Contacts,
     /// The responses that have arrived since the last step.
     pub readings: &'a [Reading],
+}
+
+/// What the brokers have sent to this controller in its term.
+#[derive(Clone, Debug, Default)]
+pub struct Contacts {
+    /// The offset of each broker's last metadata fetch, or 0 if it has only sent heartbeats. Lacks
+    /// the brokers that are held or are loading a snapshot.
+    pub fetched: BTreeMap<BrokerId, u64>,
+    /// The time since each broker's last heartbeat.
+    pub heartbeat_ages: BTreeMap<BrokerId, Duration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -109,10 +113,6 @@ pub struct StallDetector {
 }
 
 impl Observations<'_> {
-    fn timeout(&self) -> Duration {
-        stall_timeout(self.session_timeout)
-    }
-
     fn age(&self, at: Duration) -> Duration {
         self.now.saturating_sub(at)
     }
@@ -131,7 +131,7 @@ impl StallDetector {
         if seen.mode == Mode::Off || !seen.image.serves_kafka() {
             (self.brokers, self.sample) = (BTreeMap::new(), Sample::default());
         } else {
-            self.observe_fetches(seen);
+            self.observe_contacts(seen);
             let links = self.sample.observe(seen);
             let diagnoses = self.diagnose(seen, &links, &mut well);
             decision.findings = self.report(seen, &links, diagnoses);
@@ -152,14 +152,14 @@ impl StallDetector {
             self.log_end = (seen.image.kafka_offset(), seen.now);
         }
         let previous = self.stepped_at.replace(seen.now);
-        if previous.is_some_and(|at| seen.age(at) >= seen.timeout() / 2)
-            || seen.age(self.log_end.1) >= seen.timeout() * 2 / 3
+        if previous.is_some_and(|at| seen.age(at) >= seen.timeouts.gap)
+            || seen.age(self.log_end.1) >= seen.timeouts.commit_gap
         {
             self.troubled_at = Some(seen.now);
         }
     }
 
-    fn observe_fetches(&mut self, seen: &Observations<'_>) {
+    fn observe_contacts(&mut self, seen: &Observations<'_>) {
         let mut known = std::mem::take(&mut self.brokers);
         let brokers = seen.image.brokers();
         for broker in brokers.filter(|it| it.is_running() && it.kafka.is_some()) {
@@ -167,7 +167,7 @@ impl StallDetector {
                 .remove(&broker.id)
                 .filter(|it| it.epoch == broker.epoch);
             let mut symptoms = symptoms.unwrap_or_else(|| Symptoms::new(broker, seen.now));
-            symptoms.record_fetch(seen, seen.fetched.get(&broker.id).copied());
+            symptoms.record_contacts(seen, broker.id);
             self.brokers.insert(broker.id, symptoms);
         }
     }
@@ -179,6 +179,7 @@ impl StallDetector {
         links: &Links,
         well: &mut BTreeSet<BrokerId>,
     ) -> BTreeMap<BrokerId, Diagnosis> {
+        // These may be missing from ISRs although no leader has dropped them.
         let restarted: BTreeSet<BrokerId> = (self.brokers.iter())
             .filter(|(_, it)| seen.age(it.running_since) < ISR_LAG_MAX)
             .map(|(id, _)| *id)
@@ -203,9 +204,8 @@ impl StallDetector {
                 well.insert(id);
             }
         }
-        // Waits until a verdict on either end has had its chance.
         let mut unexplained: BTreeMap<BrokerId, BTreeSet<BrokerId>> = BTreeMap::new();
-        for [leader, follower] in links.stalled(seen, seen.timeout() * (DOUBT + 1)) {
+        for ([leader, follower], _) in links.stalled(seen, seen.timeouts.ambiguity) {
             if !diagnoses.contains_key(&leader) && !diagnoses.contains_key(&follower) {
                 unexplained.entry(leader).or_default().insert(follower);
                 unexplained.entry(follower).or_default().insert(leader);
@@ -253,23 +253,30 @@ impl StallDetector {
         links: &Links,
         finding: &Finding,
     ) -> Option<Obstacle> {
-        let (image, timeout, broker) = (seen.image, seen.timeout(), finding.broker);
+        let Observations {
+            image, timeouts, ..
+        } = *seen;
+        let broker = finding.broker;
         // Overload stalls one process after another, so soon after trouble elsewhere, evidence must
         // last for a second timeout.
-        let is_fresh = seen.age(finding.since) < timeout;
-        let is_recent = |at| seen.is_within(at, if is_fresh { timeout * 5 } else { timeout });
+        let is_fresh = seen.age(finding.since) < timeouts.stall;
+        let memory = if is_fresh {
+            timeouts.aftermath
+        } else {
+            timeouts.stall
+        };
+        let is_recent = |at| seen.is_within(at, memory);
         let mut others = self.brokers.iter().filter(|(id, _)| **id != broker);
+        let mut stalled = links.stalled(seen, timeouts.stall);
         let running_since = self.brokers.get(&broker).map(|it| it.running_since);
         let other = probation::automatic(image).find(|(_, it)| it.stage == Stage::Quarantined);
-        if is_recent(self.troubled_at) || self.brokers.len() == 1 {
+        if is_recent(self.troubled_at) {
             Some(Obstacle::ControllerUnsure)
         } else if others.any(|(_, it)| is_recent(it.troubled_at))
-            || links
-                .stalled(seen, timeout)
-                .any(|ends| !ends.contains(&broker))
+            || stalled.any(|(ends, link)| link.matters && !ends.contains(&broker))
         {
             Some(Obstacle::SeveralSuspects)
-        } else if seen.is_within(running_since, timeout * 2) {
+        } else if seen.is_within(running_since, timeouts.settling) {
             Some(Obstacle::Starting)
         } else if seen.is_frozen {
             Some(Obstacle::Frozen)
@@ -277,6 +284,9 @@ impl StallDetector {
             Some(Obstacle::AnotherQuarantined(other))
         } else if !self.probation.can_spare(seen, broker) {
             Some(Obstacle::CannotSpare)
+        } else if seen.age(finding.since) < ISR_LAG_MAX && self.probation.is_throttled(seen, broker)
+        {
+            Some(Obstacle::Throttled)
         } else if image.feature_level() < FeatureLevel::LONGEST_LOG {
             Some(Obstacle::FeatureLevel)
         } else {

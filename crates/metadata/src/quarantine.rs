@@ -20,6 +20,10 @@ use crate::restart::StopImpact;
 use crate::wire::{wire_choice, wire_struct};
 
 pub const REASON_BYTES_MAX: usize = 512;
+/// The most replicas that count as [stragglers](MissedIsrs::has_only_stragglers).
+const STRAGGLERS_MAX: usize = 10;
+/// A broken link in a cluster of three affects a third of a broker's replicas, and must not pass.
+const IN_SYNC_PER_STRAGGLER: usize = 3;
 
 /// A broker's quarantine, or the probation that follows an automatic one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -137,6 +141,36 @@ pub fn assess(image: &Image, broker: BrokerId) -> Assessment {
         }
     }
     assessment
+}
+
+/// The ISRs that a broker has yet to rejoin.
+#[derive(Debug, Default)]
+pub struct MissedIsrs<'a> {
+    pub partitions: Vec<&'a Partition>,
+    /// The number of ISRs that it shares with other brokers.
+    shared: usize,
+}
+
+impl<'a> MissedIsrs<'a> {
+    /// Visits all the broker's partitions.
+    pub fn of(image: &'a Image, broker: BrokerId) -> Self {
+        let mut found = Self::default();
+        let rows = image.partitions_on(broker, None);
+        for row in rows.filter(|row| row.leader.is_some()) {
+            if row.is_in_sync(broker) {
+                found.shared += usize::from(row.isr.len() > 1);
+            // No amount of waiting brings back an offline replica, and a move can take days.
+            } else if row.original().contains(&broker) && !is_offline(image, row, broker) {
+                found.partitions.push(row);
+            }
+        }
+        found
+    }
+
+    /// Whether they are so few that the fault lies with those partitions, and not with the broker.
+    pub fn has_only_stragglers(&self) -> bool {
+        self.partitions.len() <= STRAGGLERS_MAX.min(self.shared / IN_SYNC_PER_STRAGGLER)
+    }
 }
 
 /// Whether `stopping` is needed for a minimum ISR that a broker in automatic quarantine, or on

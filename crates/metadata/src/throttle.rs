@@ -1,16 +1,18 @@
 //! Decides which replication throttle configs to set and remove.
 //!
 //! A value is ours if it has an [`Undo`] record or a mark. Any other is a user's. A user's rate never
-//! changes, and in a user's lists a job edits only its own `entries`.
+//! changes, and in a user's lists a job edits only the `entries` that look like its own.
 //! A broker has one rate for all its throttled replicas, so all jobs share one rate.
 
 mod choice;
 mod entries;
+mod limits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::choice::{Choice, Resolved, resolve};
 pub use self::entries::{cover, is_covered, lift, settle, start, withdraw};
+pub use self::limits::Limits;
 use crate::command::Operation;
 use crate::ids::{BrokerId, PartitionId, TopicId};
 use crate::image::Image;
@@ -73,9 +75,10 @@ impl Side {
         RATES[self as usize]
     }
 
-    /// Returns the broker's own limit, whoever has set it.
+    /// Returns the broker's limit, whoever has set it.
     pub fn rate(self, image: &Image, id: BrokerId) -> Option<u64> {
-        let rate = image.property(&Scope::Broker(Some(id)), self.rate_config())?;
+        let value = |id| image.property(&Scope::Broker(id), self.rate_config());
+        let rate = value(Some(id)).or_else(|| value(None))?;
         rate.parse().ok().filter(|it| *it != NO_LIMIT)
     }
 

@@ -27,7 +27,7 @@ use dmq_kafka::auth::Policy;
 use dmq_kafka::quota::Usage;
 use dmq_replica::{DriverInput, FeedInput, View};
 use dmq_runtime::config::KafkaConfig;
-use dmq_runtime::controller::quarantine::FetchedOffsets;
+use dmq_runtime::controller::quarantine::ContactSource;
 use dmq_runtime::health::Health;
 use dmq_runtime::metrics::{BrokerProgress, KafkaMetrics};
 use dmq_runtime::queue::Sender;
@@ -177,8 +177,8 @@ impl Kafka {
         brokers.map(|broker| progress(broker.id.0)).collect()
     }
 
-    pub(crate) fn fetched_offsets(self: Arc<Self>) -> FetchedOffsets {
-        Box::new(move |term| self.positions().following(term))
+    pub(crate) fn contacts(self: Arc<Self>) -> ContactSource {
+        Box::new(move |term| self.positions().contacts(term, Instant::now()))
     }
 
     fn view(&self) -> Arc<View> {

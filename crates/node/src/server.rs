@@ -192,7 +192,7 @@ impl Components {
             sizes: sizes.clone(),
             mode: config.kafka.as_ref()?.quarantine,
             session_timeout: config.broker_session_timeout,
-            fetched: self.kafka.clone()?.fetched_offsets(),
+            contacts: self.kafka.clone()?.contacts(),
         })
     }
 

@@ -19,6 +19,7 @@ pub(crate) mod features;
 pub(crate) mod health;
 pub(crate) mod jobs;
 pub(crate) mod kafka;
+mod lagging_replicas;
 pub(crate) mod load;
 mod log_directories;
 pub(crate) mod log_ends;

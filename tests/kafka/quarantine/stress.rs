@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::{
     FINDING, WARM_UP, expect_no_decision, print_stall, reach, run_with_verdicts, start_load, until,
-    verdicts, warm_up, with_connection,
+    verdicts, warm_up, without_connection,
 };
 use crate::cluster::{BOOTSTRAP_SERVERS, Cluster};
 use crate::faults::{self, LOAD};
@@ -97,7 +97,7 @@ impl Drop for BusyCpus {
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn healthy_broker_is_never_quarantined() -> anyhow::Result<()> {
     let name = "stress::healthy_broker_is_never_quarantined";
-    Box::pin(run(name, with_connection())).await
+    Box::pin(run(name, QuorumOptions::default())).await
 }
 
 /// Nothing then shows that a broker with a stalled metadata fetch still replicates.
@@ -105,7 +105,7 @@ async fn healthy_broker_is_never_quarantined() -> anyhow::Result<()> {
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn healthy_broker_is_not_quarantined_without_a_connection() -> anyhow::Result<()> {
     let name = "stress::healthy_broker_is_not_quarantined_without_a_connection";
-    Box::pin(run(name, QuorumOptions::default())).await
+    Box::pin(run(name, without_connection())).await
 }
 
 /// Runs for `DMQ_STRESS_MINUTES`, but always long enough to apply each stress once.

@@ -33,6 +33,8 @@ pub enum Evidence {
 pub enum Obstacle {
     OnlySlow,
     StillReplicating,
+    Unconfirmed,
+    MissedHeartbeats,
     Ambiguous,
     Starting,
     SeveralSuspects,
@@ -40,6 +42,7 @@ pub enum Obstacle {
     AnotherQuarantined(BrokerId),
     Frozen,
     CannotSpare,
+    Throttled,
     FeatureLevel,
     ReportOnly,
 }
@@ -78,6 +81,8 @@ impl Obstacle {
         match self {
             Self::OnlySlow => "only_slow",
             Self::StillReplicating => "still_replicating",
+            Self::Unconfirmed => "unconfirmed",
+            Self::MissedHeartbeats => "missed_heartbeats",
             Self::Ambiguous => "ambiguous",
             Self::Starting => "starting",
             Self::SeveralSuspects => "several_suspects",
@@ -85,6 +90,7 @@ impl Obstacle {
             Self::AnotherQuarantined(_) => "another_quarantined",
             Self::Frozen => "frozen",
             Self::CannotSpare => "cannot_spare",
+            Self::Throttled => "throttled",
             Self::FeatureLevel => "feature_level",
             Self::ReportOnly => "report_only",
         }
@@ -96,6 +102,8 @@ impl fmt::Display for Obstacle {
         f.write_str(match self {
             Self::OnlySlow => "it is slow, but makes progress",
             Self::StillReplicating => "it still replicates its partitions",
+            Self::Unconfirmed => "nothing shows that it blocks replication",
+            Self::MissedHeartbeats => "it has missed heartbeats, and may only be paused",
             Self::Ambiguous => "the fault could be at either end",
             Self::Starting => "it has just started, or has not caught up with this controller",
             Self::SeveralSuspects => "several brokers look sick",
@@ -103,6 +111,7 @@ impl fmt::Display for Obstacle {
             Self::AnotherQuarantined(id) => return write!(f, "broker {id} is already quarantined"),
             Self::Frozen => "a held broker has frozen partition leadership",
             Self::CannotSpare => "some partitions cannot spare it",
+            Self::Throttled => "a replication throttle could keep it from catching up again",
             Self::FeatureLevel => "a quarantine requires feature level 8",
             Self::ReportOnly => "kafka.quarantine is set to report",
         })

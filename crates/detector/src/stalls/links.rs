@@ -11,15 +11,18 @@ use dmq_metadata::BrokerId;
 use super::Observations;
 use super::sample::Focus;
 
-/// The number of stall timeouts for which evidence must last if overload could explain it too.
-pub(super) const DOUBT: u32 = 3;
-
 #[derive(Debug, Default)]
+#[allow(
+    clippy::struct_excessive_bools,
+    reason = "each comes from any of its partitions"
+)]
 pub(super) struct Link {
     /// When the follower last made progress.
     pub(super) moved_at: Option<Duration>,
     /// The age of the oldest record that the follower is known to lack.
     pub(super) lag: Duration,
+    /// Whether writes wait for the follower, or would without its quarantine.
+    pub(super) matters: bool,
     /// Whether overload could explain the lag.
     pub(super) is_doubtful: bool,
     /// The leader is alone in an ISR that is below its minimum, and has an eligible successor.
@@ -54,7 +57,7 @@ impl Links {
 
     /// Returns only the progress that is recent enough to contradict a stall.
     pub(super) fn progress(&self, seen: &Observations<'_>) -> Self {
-        let time = seen.timeout() * (DOUBT + 1);
+        let time = seen.timeouts.ambiguity;
         let recent = self
             .0
             .iter()
@@ -75,17 +78,17 @@ impl Links {
         &self,
         seen: &Observations<'_>,
         time: Duration,
-    ) -> impl Iterator<Item = [BrokerId; 2]> {
+    ) -> impl Iterator<Item = ([BrokerId; 2], &Link)> {
         (self.0.iter())
             .filter(move |(_, link)| link.lag >= time && !seen.is_within(link.moved_at, time))
-            .map(|(ends, _)| *ends)
-            .filter(move |ends| ends.iter().all(|id| seen.image.is_active(*id)))
+            .map(|(ends, link)| (*ends, link))
+            .filter(move |(ends, _)| ends.iter().all(|id| seen.image.is_active(*id)))
     }
 
     pub(super) fn by_broker(&self, seen: &Observations<'_>) -> BTreeMap<BrokerId, Traffic<'_>> {
         let mut all: BTreeMap<BrokerId, Traffic<'_>> = BTreeMap::new();
         let working: BTreeSet<BrokerId> = (self.0.iter())
-            .filter(|(_, link)| seen.is_within(link.moved_at, seen.timeout() / 2))
+            .filter(|(_, link)| seen.is_within(link.moved_at, seen.timeouts.gap))
             .map(|([_, follower], _)| *follower)
             .collect();
         for (&[leader, follower], link) in &self.0 {
@@ -126,7 +129,15 @@ impl Traffic<'_> {
 
     /// Whether the broker has records to copy, and copies none.
     pub(super) fn cannot_follow(&self, seen: &Observations<'_>) -> bool {
-        !self.inbound.stuck_peers(seen, seen.timeout()).is_empty()
+        let stall = seen.timeouts.stall;
+        let mut links = self.inbound.links.iter();
+        links.any(|(_, link)| link.matters && link.lag >= stall)
+            && !seen.is_within(self.inbound.moved_at, stall)
+    }
+
+    /// Whether the broker holds up writes as a follower, and makes no progress as a leader either.
+    pub(super) fn is_blocked(&self, seen: &Observations<'_>) -> bool {
+        self.cannot_follow(seen) && !seen.is_within(self.outbound.moved_at, seen.timeouts.stall)
     }
 
     /// Returns the peers that the broker blocks. `focus` is its wider sample, if it has one.
@@ -135,23 +146,27 @@ impl Traffic<'_> {
         seen: &Observations<'_>,
         focus: Option<&Focus>,
     ) -> Option<Vec<BrokerId>> {
-        let timeout = seen.timeout();
+        let timeout = seen.timeouts.stall;
         let directions = [&self.inbound, &self.outbound];
         let stuck_for = |time| directions.map(|it| it.stuck_peers(seen, time));
         let mut links = directions.into_iter().flat_map(|it| &it.links);
         let is_doubtful = links.any(|(_, link)| link.is_doubtful);
         // Late responses with occasional progress are the signs of a full request queue.
-        if is_doubtful && seen.is_within(self.moved_at(), timeout * DOUBT) {
+        if is_doubtful && seen.is_within(self.moved_at(), seen.timeouts.doubt) {
             return None;
         }
         // A slow fetcher cannot explain why the broker's own followers are stuck too.
         let is_two_way = stuck_for(timeout).iter().all(|peers| !peers.is_empty());
         let is_examined = focus.is_some_and(|it| {
             let age = seen.age(it.since);
-            (is_two_way && age >= timeout / 2) || (it.is_complete && age >= timeout)
+            (is_two_way && age >= seen.timeouts.gap) || (it.is_complete && age >= timeout)
         });
         let is_clear = is_examined && !is_doubtful && !seen.is_within(self.moved_at(), timeout);
-        let time = if is_clear { timeout } else { timeout * DOUBT };
+        let time = if is_clear {
+            timeout
+        } else {
+            seen.timeouts.doubt
+        };
         let [leaders, mut followers] = stuck_for(time);
         // Followers that copy from no broker at all may be the sick ones, as on shared storage.
         followers.retain(|id| !leaders.is_empty() || self.working.contains(id));
@@ -163,13 +178,14 @@ impl Traffic<'_> {
     pub(super) fn isolated(&self, seen: &Observations<'_>) -> Option<Vec<BrokerId>> {
         let is_dropped = !self.inbound.peers(|it| it.has_dropped_follower).is_empty();
         let peers = several(self.outbound.peers(|it| it.has_lonely_leader));
-        peers.filter(|_| is_dropped && !seen.is_within(self.moved_at(), seen.timeout() * DOUBT))
+        peers.filter(|_| is_dropped && !seen.is_within(self.moved_at(), seen.timeouts.doubt))
     }
 
     /// Returns the leaders that the broker follows, but too slowly.
     pub(super) fn slow(&self, seen: &Observations<'_>) -> Option<Vec<BrokerId>> {
-        let timeout = seen.timeout();
-        let is_slow = |it: &Link| it.lag >= timeout && seen.is_within(it.moved_at, timeout / 2);
+        let timeout = seen.timeouts.stall;
+        let is_slow =
+            |it: &Link| it.lag >= timeout && seen.is_within(it.moved_at, seen.timeouts.gap);
         several(self.inbound.peers(is_slow))
     }
 }

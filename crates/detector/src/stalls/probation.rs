@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use dmq_metadata::quarantine::{self, Assessment, Origin, Quarantine, Stage};
+use dmq_metadata::quarantine::{self, Assessment, MissedIsrs, Origin, Quarantine, Stage};
+use dmq_metadata::throttle::Limits;
 use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Brokers, Command, Image, SetQuarantine};
 
 use super::{Evidence, Mode, Observations};
@@ -11,6 +12,8 @@ use super::{Evidence, Mode, Observations};
 const BACKOFF_MAX: Duration = Duration::from_mins(16);
 /// The longest backoff while a partition has only one in-sync replica without the broker.
 const EXPOSED_BACKOFF_MAX: Duration = Duration::from_mins(1);
+/// Probation costs no redundancy, so it can last this many times as long as a quarantine.
+const PROBATION_FACTOR: u32 = 2;
 /// How long after its release a broker's next failure still counts as a repeat.
 const REMEMBERED_FOR: Duration = Duration::from_hours(1);
 
@@ -41,22 +44,20 @@ struct Scan {
     assessment: Assessment,
     /// The size of the smallest ISR that the broker has yet to rejoin.
     smallest_isr: Option<usize>,
+    has_caught_up: bool,
+    is_throttled: bool,
 }
 
 impl Scan {
     fn new(seen: &Observations<'_>, broker: BrokerId) -> Self {
         let image = seen.image;
-        // No amount of waiting brings back an offline replica, and a throttled move can take days.
-        let missed = image.partitions_on(broker, None).filter(|row| {
-            !row.is_in_sync(broker)
-                && row.leader.is_some()
-                && row.original().contains(&broker)
-                && image.offline_replicas(row).all(|(id, _)| id != broker)
-        });
+        let missed = MissedIsrs::of(image, broker);
         Self {
             at: seen.now,
             assessment: quarantine::assess(image, broker),
-            smallest_isr: missed.map(|row| row.isr.len()).min(),
+            smallest_isr: missed.partitions.iter().map(|row| row.isr.len()).min(),
+            has_caught_up: missed.has_only_stragglers(),
+            is_throttled: Limits::all(image).any(|it| it.would_delay(broker)),
         }
     }
 }
@@ -68,9 +69,9 @@ pub(super) fn automatic(image: &Image) -> impl Iterator<Item = (BrokerId, &Quara
         .filter(|(_, it)| it.origin == Origin::Automatic)
 }
 
-/// Returns how long a quarantined broker must be well. Probation lasts twice as long.
-pub(super) fn backoff(timeout: Duration, strikes: u32) -> Duration {
-    let backoff = (timeout * 5).saturating_mul(2_u32.saturating_pow(strikes));
+/// Doubles the `first` duration with each strike.
+pub(super) fn backoff(first: Duration, strikes: u32) -> Duration {
+    let backoff = first.saturating_mul(2_u32.saturating_pow(strikes));
     backoff.min(BACKOFF_MAX)
 }
 
@@ -82,7 +83,8 @@ impl Probation {
             self.brokers.clone_from(seen.image.broker_rows());
             self.scans.clear();
         }
-        self.scans.retain(|_, it| seen.age(it.at) < seen.timeout());
+        self.scans
+            .retain(|_, it| seen.age(it.at) < seen.timeouts.stall);
         self.cases.retain(|id, case| {
             let current = seen.image.quarantine(*id);
             seen.image
@@ -93,12 +95,18 @@ impl Probation {
         });
     }
 
+    fn scan(&mut self, seen: &Observations<'_>, broker: BrokerId) -> &Scan {
+        let scan = self.scans.entry(broker);
+        scan.or_insert_with(|| Scan::new(seen, broker))
+    }
+
+    /// Whether a throttle could keep the broker from rejoining an ISR that it leaves.
+    pub(super) fn is_throttled(&mut self, seen: &Observations<'_>, broker: BrokerId) -> bool {
+        self.scan(seen, broker).is_throttled
+    }
+
     pub(super) fn can_spare(&mut self, seen: &Observations<'_>, broker: BrokerId) -> bool {
-        let scan = self
-            .scans
-            .entry(broker)
-            .or_insert_with(|| Scan::new(seen, broker));
-        let it = &scan.assessment;
+        let it = &self.scan(seen, broker).assessment;
         // A quarantine that frees no partition could only keep the broker from those that need it.
         let is_wanted = !(it.kept.is_empty() && it.lagging.is_empty() && it.blocked.is_empty());
         it.can_be_spared() && (it.isrs_left > 0 || !is_wanted)
@@ -124,7 +132,7 @@ impl Probation {
         is_well: bool,
         has_rival: bool,
     ) -> Option<Command> {
-        let (now, timeout) = (seen.now, seen.timeout());
+        let Observations { now, timeouts, .. } = *seen;
         let &Quarantine { stage, strikes, .. } = broker.quarantine.as_deref()?;
         let enter = |stage| SetQuarantine::automatic(broker, stage, "", strikes);
         if seen.mode != Mode::Act {
@@ -148,14 +156,15 @@ impl Probation {
             .scans
             .entry(broker.id)
             .or_insert_with(|| Scan::new(seen, broker.id));
-        if !is_well || (stage == Stage::Probation && scan.smallest_isr.is_some()) {
+        if !is_well || (stage == Stage::Probation && !scan.has_caught_up) {
             case.well_since = now;
         }
-        let (well_for, backoff) = (seen.age(case.well_since), backoff(timeout, strikes));
+        let well_for = seen.age(case.well_since);
+        let full_term = backoff(timeouts.aftermath, strikes);
         if stage == Stage::Probation {
             // The broker may have left an ISR since the last scan.
-            let is_in_sync = || Scan::new(seen, broker.id).smallest_isr.is_none();
-            return (well_for >= backoff * 2 && is_in_sync()).then(|| enter(None));
+            let is_in_sync = || Scan::new(seen, broker.id).has_caught_up;
+            return (well_for >= full_term * PROBATION_FACTOR && is_in_sync()).then(|| enter(None));
         }
         let assessment = &scan.assessment;
         if assessment.lagging.is_empty() {
@@ -163,15 +172,15 @@ impl Probation {
         }
         // Followers need a moment to join a leader that was elected from the eligible replicas.
         let is_needed = !assessment.needed.is_empty()
-            || scan.at >= case.spared_at + timeout * 2
+            || scan.at >= case.spared_at + timeouts.settling
             || (seen.is_shutdown_delayed && is_well);
         let wait = if has_rival || !assessment.blocked.is_empty() {
-            timeout
+            timeouts.stall
         } else if scan.smallest_isr == Some(1) {
             // Until then, a partition is one crash away from going offline.
-            (backoff / 5).min(EXPOSED_BACKOFF_MAX).max(timeout)
+            backoff(timeouts.stall, strikes).min(EXPOSED_BACKOFF_MAX.max(timeouts.stall))
         } else {
-            backoff
+            full_term
         };
         (is_needed || well_for >= wait).then(|| enter(Some(Stage::Probation)))
     }

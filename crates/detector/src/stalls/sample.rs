@@ -119,14 +119,15 @@ impl Sample {
     /// Focuses on the broker with the most stalled links, well before a verdict is due.
     fn refocus(&mut self, seen: &Observations<'_>, links: &Links) {
         let mut counts: BTreeMap<BrokerId, usize> = BTreeMap::new();
-        for broker in links.stalled(seen, seen.timeout() / 3).flatten() {
+        let stalled = links.stalled(seen, seen.timeouts.suspicion);
+        for broker in stalled.flat_map(|(ends, _)| ends) {
             *counts.entry(broker).or_default() += 1;
         }
         let current = self.focus.as_ref().map(|it| it.broker);
         let suspect = (counts.into_iter()).max_by_key(|(id, count)| (*count, Some(*id) == current));
         let Some((broker, _)) = suspect else {
             self.focus
-                .take_if(|it| seen.age(it.suspected_at) >= seen.timeout() * 2);
+                .take_if(|it| seen.age(it.suspected_at) >= seen.timeouts.settling);
             return;
         };
         if let Some(focus) = self.focus.as_mut().filter(|it| it.broker == broker) {

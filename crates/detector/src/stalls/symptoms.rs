@@ -1,10 +1,10 @@
-//! Combines one broker's metadata fetches and replication links into evidence.
+//! Combines one broker's heartbeats, metadata fetches and replication links into evidence.
 
 use std::time::Duration;
 
 use dmq_metadata::{Broker, BrokerEpoch, BrokerId};
 
-use super::links::{DOUBT, Traffic};
+use super::links::Traffic;
 use super::sample::Focus;
 use super::{Evidence, Observations, Obstacle};
 
@@ -19,6 +19,8 @@ pub(super) struct Symptoms {
     /// When it last looked sick or nearly so, which casts doubt on evidence against the others.
     pub(super) troubled_at: Option<Duration>,
     pub(super) reported_since: Option<Duration>,
+    /// When its heartbeat was last overdue.
+    unresponsive_at: Option<Duration>,
     fetched: Option<u64>,
     /// Since when the metadata log has been ahead of `fetched`.
     behind_since: Option<Duration>,
@@ -36,7 +38,12 @@ impl Symptoms {
         }
     }
 
-    pub(super) fn record_fetch(&mut self, seen: &Observations<'_>, fetched: Option<u64>) {
+    pub(super) fn record_contacts(&mut self, seen: &Observations<'_>, broker: BrokerId) {
+        let heartbeat_age = seen.contacts.heartbeat_ages.get(&broker);
+        if heartbeat_age.is_none_or(|age| *age >= seen.timeouts.stall) {
+            self.unresponsive_at = Some(seen.now);
+        }
+        let fetched = seen.contacts.fetched.get(&broker).copied();
         if fetched != self.fetched {
             (self.fetched, self.behind_since) = (fetched, None);
         }
@@ -52,7 +59,7 @@ impl Symptoms {
     /// Whether the broker follows both this controller and its leaders.
     pub(super) fn is_well(&self, seen: &Observations<'_>, traffic: &Traffic<'_>) -> bool {
         self.fetched.is_some()
-            && self.fetch_lag(seen) < seen.timeout()
+            && self.fetch_lag(seen) < seen.timeouts.stall
             && !traffic.cannot_follow(seen)
     }
 
@@ -69,33 +76,44 @@ impl Symptoms {
         focus: Option<&Focus>,
         isolated: Option<Vec<BrokerId>>,
     ) -> Option<Diagnosis> {
-        let (now, timeout, lag) = (seen.now, seen.timeout(), self.fetch_lag(seen));
+        let Observations { now, timeouts, .. } = *seen;
+        let lag = self.fetch_lag(seen);
         let stuck = traffic.stuck(seen, focus);
-        if stuck.is_some() || isolated.is_some() || lag >= timeout / 2 {
+        if stuck.is_some() || isolated.is_some() || lag >= timeouts.gap {
             self.troubled_at = Some(now);
         }
-        // Without a connection or traffic, nothing could show that the broker still replicates.
-        let has_traffic = seen.is_within(traffic.moved_at(), timeout * DOUBT);
-        let fetch_timeout = if has_traffic { timeout } else { timeout * 2 };
-        let is_replicating = has_traffic
-            && (self.behind_since).is_some_and(|at| traffic.moved_at() > Some(at + timeout / 2));
         // During a hold, the ISRs cannot show that the broker has recovered.
         let isolated = isolated.filter(|_| !seen.is_frozen);
         self.isolated_since = (isolated.as_ref()).map(|_| self.isolated_since.unwrap_or(now));
-        let isolated = isolated.filter(|_| !seen.is_within(self.isolated_since, timeout * 2));
+        let isolated = isolated.filter(|_| !seen.is_within(self.isolated_since, timeouts.settling));
         // A slow follower catches up now and then, which must not make the report flap.
-        self.slow.take_if(|(at, _)| seen.age(*at) >= timeout * 3);
+        self.slow.take_if(|(at, _)| seen.age(*at) >= timeouts.doubt);
         if let Some(peers) = traffic.slow(seen) {
             self.slow = Some((now, peers));
         }
+        // A paused leader acknowledges the writes in its sockets before it learns of a successor, so
+        // replacing it before its session ends would lose `acks=1` records that KRaft keeps.
+        let pause = seen
+            .is_within(self.unresponsive_at, timeouts.settling)
+            .then_some(Obstacle::MissedHeartbeats);
         if let Some(peers) = stuck {
-            Some((Evidence::StuckLinks { peers }, None))
+            Some((Evidence::StuckLinks { peers }, pause))
         } else if let Some(peers) = isolated {
-            Some((Evidence::Isolated { peers }, None))
-        } else if self.fetched.is_some() && lag >= fetch_timeout {
-            let obstacle = is_replicating.then_some(Obstacle::StillReplicating);
+            Some((Evidence::Isolated { peers }, pause))
+        } else if self.fetched.is_some() && lag >= timeouts.stall {
+            let moved_at = traffic
+                .moved_at()
+                .filter(|at| seen.age(*at) < timeouts.doubt);
+            // The broker would not learn of its quarantine, so it must be known to do harm.
+            let obstacle = if traffic.is_blocked(seen) {
+                pause
+            } else if moved_at > self.behind_since.map(|at| at + timeouts.gap) {
+                Some(Obstacle::StillReplicating)
+            } else {
+                pause.or(Some(Obstacle::Unconfirmed))
+            };
             Some((Evidence::StuckFetch, obstacle))
-        } else if lag >= timeout * 10 {
+        } else if lag >= timeouts.first_fetch {
             Some((Evidence::StuckFetch, Some(Obstacle::Starting)))
         } else {
             let (_, peers) = self.slow.clone()?;

@@ -9,8 +9,8 @@ use dmq_ids::Rng;
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{BrokerId, FeatureLevel, throttle};
 
-use self::cluster::Fault::{CutFrom, CutOff, NoMetadata, NoResponses, NoWrites, Slow};
-use self::cluster::{Cluster, Fault, PAUSED};
+use self::cluster::Fault::{Corrupt, CutFrom, CutOff, NoMetadata, NoResponses, NoWrites, Slow};
+use self::cluster::{Cluster, Fault, HUNG, PAUSED};
 use super::sample::{FOCUS_MAX, SHARE};
 use super::{Mode, Obstacle, StallDetector};
 
@@ -18,17 +18,17 @@ const QUARANTINED: Option<Stage> = Some(Stage::Quarantined);
 const PROBATION: Option<Stage> = Some(Stage::Probation);
 /// Each outage, with its evidence and the seconds that it may last.
 const OUTAGES: [(&[Fault], &str, u64); 5] = [
-    (PAUSED, "stuck_fetch", 4),
-    (&[NoMetadata, NoWrites], "stuck_fetch", 4),
+    (HUNG, "stuck_fetch", 4),
+    (&[NoMetadata, NoWrites, NoResponses], "stuck_fetch", 6),
     (&[CutOff], "stuck_links", 4),
     (&[NoWrites], "stuck_links", 6),
     (&[NoWrites, NoResponses], "stuck_links", 12),
 ];
 
-/// Returns a cluster whose broker 1 has just been quarantined, and is still paused.
+/// Returns a cluster whose broker 1 has just been quarantined, and still hangs.
 fn with_quarantine(brokers: u32) -> Cluster {
     let mut cluster = Cluster::new(brokers, brokers);
-    cluster.set(1, PAUSED);
+    cluster.set(1, HUNG);
     cluster.expect(1, QUARANTINED, 4);
     cluster
 }
@@ -53,16 +53,74 @@ fn outages_end_with_a_quarantine_of_their_cause() {
 }
 
 #[test]
-fn stuck_fetch_must_last_twice_as_long_without_a_connection_or_traffic() {
+fn stuck_fetch_is_only_reported_without_a_connection_or_traffic() {
     for is_connected in [false, true] {
         let mut cluster = Cluster::new(3, 3);
         cluster.is_connected = is_connected;
         cluster.busy.retain(|_| !is_connected);
         cluster.run(10);
-        cluster.set(1, PAUSED);
-        cluster.run(6);
-        cluster.expect(1, QUARANTINED, 1);
+        cluster.set(1, &[NoMetadata]);
+        cluster.run(60);
+        assert_eq!(cluster.obstacles(), [(1, Obstacle::Unconfirmed)]);
     }
+}
+
+#[test]
+fn pause_of_any_length_is_left_to_the_session() {
+    // The longer ones are those of a vanished host whose session a new controller has extended.
+    for ticks in 1..=36 {
+        for phase in 0..4 {
+            println!("{ticks} ticks, from {phase} after a heartbeat");
+            let mut cluster = Cluster::new(3, 3);
+            (0..phase).for_each(|_| cluster.step());
+            cluster.set(1, PAUSED);
+            (0..ticks).for_each(|_| cluster.step());
+            assert_eq!(cluster.commands, 0);
+            if ticks > 8 {
+                assert_eq!(cluster.obstacles(), [(1, Obstacle::MissedHeartbeats)]);
+                // Its heartbeats resume before its fetchers do.
+                cluster.set(1, HUNG);
+                cluster.run(3);
+            }
+            cluster.set(1, &[]);
+            cluster.run(8);
+        }
+    }
+}
+
+#[test]
+fn throttle_delays_a_quarantine_until_kafka_would_drop_the_broker() {
+    let [leaders, followers] = [0, 1].map(|side| (throttle::LISTS[side], throttle::RATES[side]));
+    for ((list, rate), replicas, owner, applies) in [
+        (followers, "*", None, true),
+        (followers, "0:1", Some(1), true),
+        (leaders, "0:2", Some(2), true),
+        (followers, "0:2", None, false),
+        (followers, "*", Some(2), false),
+        (leaders, "0:1", None, false),
+    ] {
+        println!("{list}={replicas}, with a rate on {owner:?}");
+        let mut cluster = Cluster::new(3, 3);
+        cluster.create(1, 3, &[(list, replicas)]);
+        cluster.configure_broker(owner, rate, "300000");
+        cluster.run(10);
+        cluster.set(1, HUNG);
+        if applies {
+            cluster.run(30);
+            assert_eq!(cluster.obstacles(), [(1, Obstacle::Throttled)]);
+        }
+        cluster.expect(1, QUARANTINED, 20);
+    }
+}
+
+#[test]
+fn straggler_casts_no_doubt_on_the_evidence_against_another_broker() {
+    // Partition 0 is all that broker 2 copies from broker 1.
+    let mut cluster = Cluster::new(6, 6);
+    cluster.set(2, &[Corrupt(0)]);
+    cluster.run(40);
+    cluster.set(5, &[CutOff]);
+    cluster.expect(5, QUARANTINED, 6);
 }
 
 #[test]
@@ -122,12 +180,16 @@ fn frozen_isrs_are_no_evidence() {
 }
 
 #[test]
-fn progress_excuses_a_stuck_fetch_only_while_it_lasts() {
+fn stuck_fetch_is_acted_on_only_once_replication_is_blocked() {
     let mut cluster = Cluster::new(3, 3);
     cluster.set(1, &[NoMetadata]);
     cluster.run(5);
-    cluster.busy.clear();
-    cluster.expect(1, QUARANTINED, 10);
+    let busy = std::mem::take(&mut cluster.busy);
+    cluster.run(40);
+    cluster.busy = busy;
+    cluster.run(10);
+    cluster.set(1, HUNG);
+    cluster.expect(1, QUARANTINED, 4);
 }
 
 #[test]
@@ -179,14 +241,14 @@ fn single_broken_link_is_blamed_on_neither_end() {
 fn stuck_fetch_needs_one_witness() {
     with_quarantine(2);
     let mut alone = Cluster::new(1, 1);
-    alone.set(1, PAUSED);
+    alone.set(1, HUNG);
     alone.run(10);
-    assert_eq!(alone.obstacles(), [(1, Obstacle::ControllerUnsure)]);
+    assert_eq!(alone.obstacles(), [(1, Obstacle::Unconfirmed)]);
 }
 
 #[test]
 fn several_suspects_are_only_reported() {
-    for faults in [PAUSED, &[CutOff]] {
+    for faults in [HUNG, &[CutOff]] {
         let mut cluster = Cluster::new(6, 6);
         cluster.set(1, faults);
         cluster.set(4, faults);
@@ -206,11 +268,11 @@ fn several_suspects_are_only_reported() {
 #[test]
 fn recent_pause_elsewhere_doubles_the_timeout() {
     let mut cluster = Cluster::new(3, 3);
-    cluster.set(1, PAUSED);
+    cluster.set(1, HUNG);
     cluster.run(2);
     cluster.set(1, &[]);
     cluster.run(4);
-    cluster.set(2, PAUSED);
+    cluster.set(2, HUNG);
     cluster.run(6);
     cluster.expect(2, QUARANTINED, 1);
 }
@@ -219,7 +281,7 @@ fn recent_pause_elsewhere_doubles_the_timeout() {
 fn controller_that_pauses_or_cannot_commit_only_reports() {
     for is_paused in [true, false] {
         let mut cluster = Cluster::new(3, 3);
-        cluster.set(1, PAUSED);
+        cluster.set(1, HUNG);
         cluster.step();
         cluster.writes_noops = is_paused;
         for _ in 0..10 {
@@ -234,15 +296,24 @@ fn controller_that_pauses_or_cannot_commit_only_reports() {
 fn new_controller_waits_and_does_not_act_on_a_broker_that_never_fetched() {
     let mut cluster = Cluster::new(3, 3);
     cluster.detector = StallDetector::default();
-    // It has seen traffic by then, so the short timeout applies.
-    (0..5).for_each(|_| cluster.step());
-    cluster.set(1, PAUSED);
-    (0..7).for_each(|_| cluster.step());
-    assert_eq!(cluster.obstacles(), [(1, Obstacle::Starting)]);
-    cluster.fetched.clear();
+    cluster.set(1, HUNG);
+    cluster.run(6);
+    cluster.contacts.fetched.clear();
     cluster.set(1, &[NoMetadata]);
     cluster.run(35);
     assert_eq!(cluster.obstacles(), [(1, Obstacle::Starting)]);
+}
+
+#[test]
+fn broker_that_has_just_started_is_only_reported() {
+    let mut cluster = Cluster::new(3, 3);
+    cluster.fence(1);
+    cluster.register(1);
+    cluster.run(1);
+    cluster.set(1, HUNG);
+    cluster.run(5);
+    assert_eq!(cluster.obstacles(), [(1, Obstacle::Starting)]);
+    cluster.expect(1, QUARANTINED, 1);
 }
 
 #[test]
@@ -282,7 +353,7 @@ fn finding_names_what_forbids_a_quarantine() {
             _ => {}
         }
         cluster.run(10);
-        cluster.set(1, PAUSED);
+        cluster.set(1, HUNG);
         cluster.run(10);
         assert_eq!(cluster.obstacles(), [(1, obstacle)]);
     }

@@ -43,6 +43,8 @@ struct Backlog {
     since: Duration,
     /// Whether the follower was out of sync then, or either broker has been slow to respond since.
     is_doubtful: bool,
+    /// Whether the follower is out of sync, and its link has worked without this partition.
+    is_straggler: bool,
 }
 
 impl Watch {
@@ -129,7 +131,8 @@ impl Watch {
         head: Position,
         link: &mut Link,
     ) {
-        let (timeout, is_in_sync) = (seen.timeout(), self.row.is_in_sync(follower));
+        let timeouts = seen.timeouts;
+        let is_in_sync = self.row.is_in_sync(follower);
         let own = self.ends.get(&follower).copied();
         let heard_at = own.map_or(self.started_at, |it| it.read_at);
         let is_unresponsive = heard_at + UNRESPONSIVE_AFTER < head.read_at;
@@ -141,7 +144,7 @@ impl Watch {
         };
         let moved_at = (own.and_then(|it| it.moved_at)).max(position.and_then(|it| it.moved_at));
         link.moved_at = link.moved_at.max(moved_at);
-        let Some(position) = position.filter(|it| seen.age(it.read_at) < timeout) else {
+        let Some(position) = position.filter(|it| seen.age(it.read_at) < timeouts.stall) else {
             return;
         };
         let backlog = self.backlogs.remove(&follower);
@@ -161,22 +164,30 @@ impl Watch {
             end: head.offset,
             since: head.read_at.max(position.read_at),
             is_doubtful: !matters,
+            is_straggler: false,
         };
         let backlog = backlog.filter(|it| position.offset < it.end);
         let backlog = backlog.filter(|it| matters || moved_at <= Some(it.since));
         let Some(mut backlog) = backlog.or((matters || may_matter).then_some(new)) else {
             return;
         };
-        backlog.is_doubtful |= heard_at.abs_diff(head.read_at) > timeout / 2;
+        backlog.is_doubtful |= heard_at.abs_diff(head.read_at) > timeouts.gap;
+        // A corrupt batch stops one partition for good, which says nothing about either broker.
+        let stalled_since = moved_at.unwrap_or_default().max(backlog.since);
+        backlog.is_straggler |= !is_in_sync && link.moved_at > Some(stalled_since + timeouts.stall);
         self.backlogs.insert(follower, backlog);
+        if backlog.is_straggler {
+            return;
+        }
         // The epoch may be new, and a busy broker takes seconds to start fetching in one.
         let since = match moved_at {
             Some(_) => backlog.since,
-            None => backlog.since.max(self.started_at + timeout * 2),
+            None => backlog.since.max(self.started_at + timeouts.settling),
         };
         // A reading is current until the next one is due.
         let confirmed_at = seen.now.min(position.read_at + TICK);
         link.lag = link.lag.max(confirmed_at.saturating_sub(since));
+        link.matters |= matters;
         link.is_doubtful |= backlog.is_doubtful;
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use dmq_detector::stalls::Contacts;
 use dmq_metadata::kafka::{HOLDS_MAX, Hold, HoldCause};
 use dmq_metadata::{BrokerId, DirectoryId};
 use dmq_raft::Term;
@@ -142,9 +143,18 @@ impl Positions {
         last.is_served().then_some(last.offset)
     }
 
+    pub(super) fn contacts(&self, term: Term, now: Instant) -> Contacts {
+        let heartbeats = self.heartbeats.iter().filter(|_| term == self.term);
+        let ages = heartbeats.map(|(id, at)| (BrokerId(*id), now.duration_since(*at)));
+        Contacts {
+            fetched: self.following(term),
+            heartbeat_ages: ages.collect(),
+        }
+    }
+
     /// Returns the offsets of the brokers that were last sent records, and so should fetch again.
     /// One that has found this leader, but sends it only heartbeats, is at 0.
-    pub(super) fn following(&self, term: Term) -> BTreeMap<BrokerId, u64> {
+    fn following(&self, term: Term) -> BTreeMap<BrokerId, u64> {
         let offset = |id: &u32| match self.brokers.get(id).map(|it| it.last) {
             Some(last) => matches!(last.state, FetchState::CaughtUp | FetchState::Behind)
                 .then_some(last.offset),

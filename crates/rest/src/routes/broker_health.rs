@@ -57,7 +57,8 @@ pub(super) fn assess(app: &App, image: &Image, counts: Option<StateCounts>) -> B
     health.under_replicated_partitions = counts.under_replicated.into();
     let mut health = health.with_problems();
     super::lowerings::report(image, &mut health);
-    let sizes = app.sizes.is_enabled().then(|| app.sizes.latest());
+    let expects_sizes = app.sizes.is_enabled() && !app.sizes.lacks_listener(image);
+    let sizes = expects_sizes.then(|| app.sizes.latest());
     log_directories::assess(&mut health, image, sizes.as_ref());
     log_ends::assess(&mut health, image, app);
     let denial = app.health.probe_denial.borrow().clone();
@@ -66,6 +67,7 @@ pub(super) fn assess(app: &App, image: &Image, counts: Option<StateCounts>) -> B
         .extend(denial.map(|it| BrokerProblem::new(it, "")));
     let findings = app.health.findings.borrow().clone();
     sick_brokers::assess(&mut health, image, &findings);
+    super::lagging_replicas::assess(&mut health, image);
     let starved = unfinished::starved_copies(image, &app.sizes.latest_copies());
     health.problems.extend(starved);
     let (jobs, now_ms) = (jobs::rows(app, image), now().0.unsigned_abs());

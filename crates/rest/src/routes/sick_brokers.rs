@@ -108,6 +108,14 @@ fn of_suspect(finding: &Finding) -> BrokerProblem {
         ),
         Some(Obstacle::Frozen) => ("end the hold first", "kafka status".to_owned()),
         Some(Obstacle::FeatureLevel) => ("repair or stop it", details),
+        Some(Obstacle::Throttled) => (
+            "remove the throttles that no move needs, or preview a manual quarantine",
+            preview(id),
+        ),
+        Some(Obstacle::Unconfirmed) => (
+            "check its disks, and if writes are failing, preview a manual quarantine",
+            preview(id),
+        ),
         Some(Obstacle::ReportOnly | Obstacle::CannotSpare | Obstacle::AnotherQuarantined(_)) => {
             ("repair it, or preview a manual quarantine", preview(id))
         }

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::fake::{TestResponse, TestServer, request_with};
 
-fn serving() -> TestServer {
+pub(super) fn serving() -> TestServer {
     let server = TestServer::new();
     let voters = vec![Voter {
         node: NodeId(1),

@@ -6,7 +6,10 @@ use dmq_api::rest::broker_health::{BrokerHealth, FindingKind};
 use dmq_api::rest::quarantine::QuarantineStage;
 use dmq_detector::stalls::{Evidence, Finding, Obstacle};
 use dmq_metadata::quarantine::Stage;
-use dmq_metadata::{BrokerId, FeatureLevel, SetQuarantine};
+use dmq_metadata::{
+    AlterConfigs, BrokerId, Command, ConfigAction, ConfigEdit, ConfigResource, FeatureLevel, Scope,
+    SetQuarantine,
+};
 use dmq_runtime::controller::balancer;
 use serde_json::json;
 use tokio::time::timeout;
@@ -221,4 +224,40 @@ async fn balancer_restores_the_preferred_leader_right_after_a_release() {
     };
     // The periodic round is five minutes away.
     timeout(Duration::from_mins(1), restored).await.unwrap();
+}
+
+#[tokio::test]
+async fn verdict_names_stragglers_and_the_throttle_that_holds_them_back() {
+    let server = super::kafka_state::serving();
+    let epochs = [1, 2].map(|id| server.member.broker(id));
+    let configs = json!({"follower.replication.throttled.replicas": "3:2"});
+    let topic = json!({"topicName": "t", "assignments": vec![[1, 2]; 4], "configs": configs});
+    send(&server, "POST", "/topics", topic).await;
+    let warnings = async || server.get("/broker-health").await.json()["warnings"].to_string();
+    let shrink = json!({
+        "brokerId": 1, "brokerEpoch": epochs[0], "leaderEpoch": 0, "partitionEpoch": 0, "isr": [1],
+    });
+    send(&server, "PATCH", "/topics/t/partitions/3", shrink.clone()).await;
+    let found = warnings().await;
+    assert!(
+        found.contains("broker 2 is in sync except for t-3;"),
+        "{found}"
+    );
+    assert!(!found.contains("throttle"), "{found}");
+
+    server.member.commit(Command::AlterConfigs(AlterConfigs {
+        resource: ConfigResource::Scope(Scope::Broker(Some(BrokerId(2)))),
+        edits: vec![ConfigEdit {
+            name: "follower.replication.throttled.rate".to_owned(),
+            action: ConfigAction::Set,
+            value: "300000".to_owned(),
+        }],
+    }));
+    send(&server, "PATCH", "/topics/t/partitions/2", shrink).await;
+    let found = warnings().await;
+    let cause = "throttle of 300000 bytes/s limits how fast broker 2 can catch up on topic t;";
+    assert!(
+        found.contains(cause) && !found.contains("except"),
+        "{found}"
+    );
 }

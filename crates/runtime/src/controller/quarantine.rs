@@ -1,19 +1,18 @@
 //! Feeds the [`StallDetector`], publishes its findings and commits its decisions.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dmq_detector::stalls::{Finding, Mode, Observations, StallDetector, TICK};
-use dmq_metadata::{BrokerId, Command, Term};
+use dmq_detector::stalls::{Contacts, Finding, Mode, Observations, StallDetector, TICK, Timeouts};
+use dmq_metadata::{Command, Term};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use crate::handle::Handle;
 use crate::health::{Health, stage_name};
 use crate::sizes::{OffsetProbes, Sizes, blocking, uptime};
 
-/// Returns the metadata offset that each broker has last fetched from this node in a term.
-pub type FetchedOffsets = Box<dyn Fn(Term) -> BTreeMap<BrokerId, u64> + Send + Sync>;
+/// Returns what the brokers have sent to this node in a term.
+pub type ContactSource = Box<dyn Fn(Term) -> Contacts + Send + Sync>;
 
 pub struct QuarantineRunner {
     pub handle: Handle,
@@ -21,7 +20,7 @@ pub struct QuarantineRunner {
     pub sizes: Sizes,
     pub mode: Mode,
     pub session_timeout: Duration,
-    pub fetched: FetchedOffsets,
+    pub contacts: ContactSource,
 }
 
 impl QuarantineRunner {
@@ -47,8 +46,11 @@ impl QuarantineRunner {
         while self.leads(term) {
             let readings = probes.as_ref().map(OffsetProbes::take_readings);
             // The clock comes before the fetches, so that a pause here cannot make them look stale.
-            let (now, fetched, view) = (uptime(), (self.fetched)(term), self.handle.view());
-            let (mode, session_timeout) = (self.mode, self.session_timeout);
+            let now = uptime();
+            let contacts = (self.contacts)(term);
+            let view = self.handle.view();
+            let mode = self.mode;
+            let timeouts = Timeouts::new(self.session_timeout);
             let status = self.handle.status();
             // A verdict scans the suspect's partitions.
             let step = move || {
@@ -56,10 +58,10 @@ impl QuarantineRunner {
                     now,
                     image: &view.image,
                     mode,
-                    session_timeout,
+                    timeouts,
                     is_frozen: status.is_leadership_frozen,
                     is_shutdown_delayed: status.is_shutdown_delayed,
-                    fetched: &fetched,
+                    contacts: &contacts,
                     readings: &readings.unwrap_or_default(),
                 });
                 (detector, decision)

@@ -36,6 +36,8 @@ pub(super) enum Health {
     HungDisk,
     /// Writes no records. The metadata log is on another disk.
     HungDataDisk,
+    /// Writes no metadata, but replicates.
+    HungMetadataDisk,
     /// Does nothing, and later continues with the same registration.
     Paused,
     /// Asks for a controlled shutdown, and exits once it is fenced.
@@ -47,7 +49,10 @@ pub(super) enum Health {
 
 impl Health {
     pub(super) fn replicates(self) -> bool {
-        matches!(self, Self::Well | Self::Slow | Self::Stopping)
+        matches!(
+            self,
+            Self::Well | Self::Slow | Self::HungMetadataDisk | Self::Stopping
+        )
     }
 
     pub(super) fn responds(self) -> bool {
@@ -55,7 +60,7 @@ impl Health {
     }
 
     pub(super) fn fetches_metadata(self) -> bool {
-        self.responds() && self != Self::HungDisk
+        self.responds() && !matches!(self, Self::HungDisk | Self::HungMetadataDisk)
     }
 
     fn appends(self) -> bool {

@@ -12,8 +12,6 @@ use super::params::SECOND;
 
 /// How long a sick broker may block writes in a cluster that has no other trouble.
 const DETECTION_TIME: u64 = 8 * SECOND;
-/// How much longer a stuck fetch must last without a connection to the brokers.
-const STALL_TIMEOUT: u64 = 3 * SECOND;
 /// How long other trouble may delay a quarantine after it has ended.
 const SETTLING_TIME: u64 = 40 * SECOND;
 /// How long the controller may take to notice a change.
@@ -43,14 +41,16 @@ pub(super) fn check_proposal(
     now: u64,
 ) -> Result<(), Violation> {
     let id = set.broker_id;
-    let stalled_at = cluster.brokers[&id].stalled_at;
-    let is_healthy = stalled_at.is_none_or(|at| now > at + REACTION_TIME);
+    let broker = &cluster.brokers[&id];
+    let is_unresponsive = !broker.health.responds() && now >= broker.sick_since + 3 * SECOND;
+    let is_healthy = broker.stalled_at.is_none_or(|at| now > at + REACTION_TIME);
     let is_another_stuck = cluster.brokers.iter().any(|(other, it)| {
         let is_stuck = !it.health.fetches_metadata() && now > it.sick_since + REACTION_TIME;
         *other != id && is_stuck && image.is_active(*other) && image.quarantine(*other).is_none()
     });
     let problem = match set.stage {
         Some(Stage::Quarantined) if is_healthy => "blamed a broker that replicates",
+        Some(Stage::Quarantined) if is_unresponsive => "did not leave a broker to its session",
         Some(Stage::Quarantined) if is_another_stuck => "acted while several brokers were sick",
         None if !image.partitions_of(BUSY).any(|it| it.is_in_sync(id)) => {
             "released a broker that had not caught up"
@@ -243,15 +243,7 @@ impl Deadlines {
         let settled_at = self.troubled_at.max(self.impaired_at) + SETTLING_TIME;
         let deadline = settled_at.max(broker.sick_since + DETECTION_TIME);
         let deadline = match (broker.health, has_connection) {
-            (Health::HungDisk | Health::Paused | Health::Down, false) => deadline + STALL_TIMEOUT,
-            (
-                Health::HungDisk
-                | Health::HungDataDisk
-                | Health::Paused
-                | Health::Down
-                | Health::CutOff,
-                true,
-            ) => deadline,
+            (Health::HungDisk | Health::HungDataDisk | Health::CutOff, true) => deadline,
             // The only evidence is that the ISRs shrink.
             (Health::CutOff, false) => deadline + LAG_MAX + REACTION_TIME,
             _ => return Ok(()),

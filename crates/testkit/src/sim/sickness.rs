@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use dmq_detector::stalls::{Finding, Mode, Observations, Question, Reading, StallDetector, TICK};
+use dmq_detector::stalls::{
+    Contacts, Finding, Mode, Observations, Question, Reading, StallDetector, TICK, Timeouts,
+};
 use dmq_ids::{Rng, Term};
 use dmq_metadata::quarantine::Origin;
 use dmq_metadata::{
@@ -24,12 +26,18 @@ const STEP: u64 = 250 * MS;
 const SESSION_TIMEOUT: Duration = Duration::from_secs(9);
 /// Covers the longest quarantine and the longest probation.
 const RELEASE_TIMEOUT: u64 = 3_600 * SECOND;
-const ILLNESSES: [Health; 10] = [
+/// Those that can lead to a quarantine are the most frequent.
+const ILLNESSES: [Health; 15] = [
     Health::CutOff,
     Health::CutOff,
+    Health::CutOff,
+    Health::CutOff,
+    Health::HungDisk,
+    Health::HungDisk,
     Health::HungDisk,
     Health::HungDisk,
     Health::HungDataDisk,
+    Health::HungMetadataDisk,
     Health::Paused,
     Health::Slow,
     Health::Stopping,
@@ -44,9 +52,20 @@ pub(super) struct Monitor {
     detector: StallDetector,
     stepped_at: Duration,
     fetched: BTreeMap<BrokerId, u64>,
+    heartbeats: BTreeMap<BrokerId, u64>,
     questions: Vec<Question>,
     readings: Vec<Reading>,
     findings: Vec<Finding>,
+}
+
+impl Monitor {
+    fn contacts(&self, now: u64) -> Contacts {
+        let age = |(id, at): (&BrokerId, &u64)| (*id, Duration::from_micros(now - at));
+        Contacts {
+            fetched: self.fetched.clone(),
+            heartbeat_ages: self.heartbeats.iter().map(age).collect(),
+        }
+    }
 }
 
 pub(super) struct Sickness {
@@ -69,7 +88,7 @@ impl Sickness {
         Self {
             image: Image::new(ClusterId::parse(CLUSTER).expect("a valid cluster ID")),
             cluster: Cluster::new(&mut rng),
-            has_connection: !rng.once_in(3),
+            has_connection: !rng.once_in(5),
             deadlines: Deadlines::default(),
             next_incident: 30 * SECOND,
             held_until: None,
@@ -109,6 +128,10 @@ impl Sickness {
         }
         commands
     }
+}
+
+fn is_heartbeat_due(id: BrokerId, now: u64) -> bool {
+    (now + u64::from(id.0) * STEP).is_multiple_of(2 * SECOND)
 }
 
 impl World {
@@ -231,7 +254,7 @@ impl World {
         let cluster = &mut self.sickness.cluster;
         for (&id, broker) in &mut cluster.brokers {
             broker.advance(id, image, now);
-            if (now + u64::from(id.0) * STEP).is_multiple_of(2 * SECOND) {
+            if is_heartbeat_due(id, now) {
                 heartbeats.extend(broker.heartbeat(id, image));
                 commands.extend(broker.registration(id, now));
             }
@@ -270,6 +293,9 @@ impl World {
         let (rng, image) = (&mut self.sickness.rng, &self.sickness.image);
         let cluster = &mut self.sickness.cluster;
         for (id, broker) in &cluster.brokers {
+            if is_current && broker.health.responds() && is_heartbeat_due(*id, now) {
+                monitor.heartbeats.insert(*id, now);
+            }
             // Brokers take different times to find a new controller, and leave a deposed one.
             let odds = if monitor.fetched.contains_key(id) {
                 900
@@ -278,7 +304,7 @@ impl World {
             };
             if is_current && broker.health.fetches_metadata() && rng.chance(odds) {
                 monitor.fetched.insert(*id, view.kafka_offset());
-            } else if is_current && broker.health == Health::HungDisk {
+            } else if is_current && broker.health.responds() && !broker.health.fetches_metadata() {
                 // It sends heartbeats to a controller from which it may never have fetched.
                 monitor.fetched.entry(*id).or_insert(0);
             }
@@ -294,14 +320,15 @@ impl World {
             return Ok(None);
         }
         monitor.stepped_at = Duration::from_micros(now);
+        let contacts = monitor.contacts(now);
         let mut decision = monitor.detector.step(&Observations {
             now: monitor.stepped_at,
             image: view,
             mode: Mode::Act,
-            session_timeout: SESSION_TIMEOUT,
+            timeouts: Timeouts::new(SESSION_TIMEOUT),
             is_frozen: process.hold.was_active(),
             is_shutdown_delayed: status.is_shutdown_delayed,
-            fetched: &monitor.fetched,
+            contacts: &contacts,
             readings: &std::mem::take(&mut monitor.readings),
         });
         let is_free = |broker| monitor.questions.iter().all(|it| it.broker != broker);

@@ -7,19 +7,22 @@ use std::time::Duration;
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{
-    BrokerId, BrokerIncarnation, BrokerSession, Command, CreateTopic, DirectoryId, EnableKafka,
-    Envelope, FeatureLevel, Image, IsrMember, LeaderRecovery, Listener, LogTime, NodeId, Noop,
-    Partition, PartitionKey, Principal, RegisterBroker, RequestId, TopicConfigs, TopicId,
-    TopicLayout, TopicRef, UpdatePartition, WallTime,
+    AlterConfigs, BrokerId, BrokerIncarnation, BrokerSession, Command, ConfigAction, ConfigEdit,
+    ConfigResource, CreateTopic, DirectoryId, EnableKafka, Envelope, FeatureLevel, Image,
+    IsrMember, LeaderRecovery, Listener, LogTime, NodeId, Noop, Partition, PartitionKey, Principal,
+    RegisterBroker, RequestId, Scope, TopicConfigs, TopicId, TopicLayout, TopicRef,
+    UpdatePartition, WallTime,
 };
 use uuid::Uuid;
 
 use crate::stalls::{
-    Decision, Mark, Mode, Observations, Obstacle, Question, Reading, StallDetector, TICK,
+    Contacts, Decision, Mark, Mode, Observations, Obstacle, Question, Reading, StallDetector, TICK,
+    Timeouts,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
+    NoHeartbeats,
     NoMetadata,
     NoResponses,
     NoWrites,
@@ -27,9 +30,13 @@ pub(super) enum Fault {
     CutFrom(u32),
     /// Copies one partition from each leader per tick.
     Slow,
+    /// Cannot copy the partitions with this number.
+    Corrupt(u32),
 }
 
+pub(super) const HUNG: &[Fault] = &[Fault::NoMetadata, Fault::NoWrites];
 pub(super) const PAUSED: &[Fault] = &[
+    Fault::NoHeartbeats,
     Fault::NoMetadata,
     Fault::NoResponses,
     Fault::NoWrites,
@@ -48,7 +55,7 @@ pub(super) struct Cluster {
     pub(super) writes_noops: bool,
     /// The topics that are being written.
     pub(super) busy: BTreeSet<TopicId>,
-    pub(super) fetched: BTreeMap<BrokerId, u64>,
+    pub(super) contacts: Contacts,
     pub(super) last: Decision,
     pub(super) commands: usize,
     faults: BTreeMap<u32, Vec<Fault>>,
@@ -69,7 +76,7 @@ impl Cluster {
             is_connected: true,
             writes_noops: true,
             busy: BTreeSet::new(),
-            fetched: BTreeMap::new(),
+            contacts: Contacts::default(),
             last: Decision::default(),
             commands: 0,
             faults: BTreeMap::new(),
@@ -124,6 +131,18 @@ impl Cluster {
             configs: TopicConfigs::parse_for(&self.image, configs.iter().copied()).unwrap(),
         }));
         self.busy.insert(topic_id);
+    }
+
+    /// `None` sets the default of all brokers.
+    pub(super) fn configure_broker(&mut self, id: Option<u32>, name: &str, value: &str) {
+        self.commit(Command::AlterConfigs(AlterConfigs {
+            resource: ConfigResource::Scope(Scope::Broker(id.map(BrokerId))),
+            edits: vec![ConfigEdit {
+                name: name.to_owned(),
+                action: ConfigAction::Set,
+                value: value.to_owned(),
+            }],
+        }));
     }
 
     pub(super) fn register(&mut self, id: u32) {
@@ -243,18 +262,24 @@ impl Cluster {
         }
         for broker in self.image.brokers() {
             if !self.has(broker.id, Fault::NoMetadata) {
-                self.fetched.insert(broker.id, self.image.kafka_offset());
+                self.contacts
+                    .fetched
+                    .insert(broker.id, self.image.kafka_offset());
             }
+            let is_due = self.now.as_millis().is_multiple_of(2_000);
+            let is_sent = is_due && !self.has(broker.id, Fault::NoHeartbeats);
+            let age = self.contacts.heartbeat_ages.entry(broker.id).or_default();
+            *age = if is_sent { Duration::ZERO } else { *age + TICK };
         }
         self.replicate();
         self.last = self.detector.step(&Observations {
             now: self.now,
             image: &self.image,
             mode: self.mode,
-            session_timeout: Duration::from_secs(9),
+            timeouts: Timeouts::new(Duration::from_secs(9)),
             is_frozen: self.is_frozen,
             is_shutdown_delayed: self.is_shutdown_delayed,
-            fetched: &self.fetched,
+            contacts: &self.contacts,
             readings: &self.readings,
         });
         self.readings = (self.last.questions.iter())
@@ -307,6 +332,7 @@ impl Cluster {
             let is_blocked = is_cut(leader, id)
                 || is_cut(id, leader)
                 || self.has(id, Fault::NoWrites)
+                || self.has(id, Fault::Corrupt(key.1.0))
                 || (self.has(id, Fault::Slow) && !served.insert((leader, id)));
             if id == leader || !is_blocked {
                 self.ends.insert((key, id), self.end(key, leader));

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use dmq_metadata::{BrokerId, SetQuarantine};
 
-use super::cluster::Fault::{CutFrom, Slow};
-use super::cluster::{Cluster, PAUSED};
+use super::cluster::Fault::{Corrupt, CutFrom, Slow};
+use super::cluster::{Cluster, HUNG};
 use super::{PROBATION, QUARANTINED, with_quarantine};
 use crate::stalls::{Mode, Obstacle, StallDetector, probation};
 
@@ -25,7 +25,7 @@ fn repeated_failures_back_off_until_they_are_forgotten() {
             cluster.now += Duration::from_hours(1);
             cluster.run(20);
         }
-        cluster.set(1, PAUSED);
+        cluster.set(1, HUNG);
         cluster.expect(1, QUARANTINED, 4);
     }
     assert_eq!(cluster.image.quarantine(BrokerId(1)).unwrap().strikes, 0);
@@ -36,7 +36,7 @@ fn repeated_failures_back_off_until_they_are_forgotten() {
 #[test]
 fn lag_within_the_isr_does_not_prolong_probation() {
     let mut cluster = Cluster::new(3, 120);
-    cluster.set(1, PAUSED);
+    cluster.set(1, HUNG);
     cluster.expect(1, QUARANTINED, 4);
     cluster.set(1, &[]);
     cluster.expect(1, PROBATION, 17);
@@ -73,7 +73,7 @@ fn backoff_is_shorter_while_a_partition_has_one_copy() {
         cluster.run(backoff - 1);
         cluster.expect(1, PROBATION, 2);
         cluster.run(10);
-        cluster.set(1, PAUSED);
+        cluster.set(1, HUNG);
         cluster.expect(1, QUARANTINED, 4);
     }
 }
@@ -95,7 +95,7 @@ fn quarantine_ends_in_the_step_after_another_failure() {
     cluster.step();
     assert_eq!(cluster.stage(1), PROBATION);
     cluster.run(20);
-    assert_eq!(cluster.obstacles(), [(1, Obstacle::CannotSpare)]);
+    assert_eq!(cluster.obstacles(), [(1, Obstacle::Unconfirmed)]);
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn quarantine_ends_if_other_followers_stay_out_of_sync() {
 fn second_quarantine_waits_until_the_first_broker_is_gone() {
     let mut cluster = with_quarantine(6);
     cluster.run(5);
-    cluster.set(4, PAUSED);
+    cluster.set(4, HUNG);
     cluster.run(8);
     assert_eq!(
         cluster.obstacles(),
@@ -132,4 +132,20 @@ fn other_modes_release_only_automatic_quarantines() {
         cluster.run(20);
         assert_eq!(cluster.last.questions.is_empty(), mode == Mode::Off);
     }
+}
+
+#[test]
+fn straggler_holds_up_neither_stage_even_if_the_traffic_ends() {
+    let mut cluster = Cluster::new(3, 6);
+    cluster.set(2, HUNG);
+    cluster.expect(2, QUARANTINED, 4);
+    cluster.set(2, &[Corrupt(0)]);
+    cluster.run(8);
+    cluster.busy.clear();
+    cluster.expect(2, PROBATION, 10);
+    cluster.expect(2, None, 40);
+    let lagging = cluster.image.partitions().filter(|it| it.isr.len() < 3);
+    assert_eq!(lagging.count(), 1);
+    cluster.run(30);
+    assert_eq!(cluster.obstacles(), []);
 }

@@ -1,0 +1,79 @@
+//! The part of the verdict that explains why replicas on running Kafka brokers are out of sync.
+
+use std::collections::BTreeSet;
+
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
+use dmq_metadata::quarantine::MissedIsrs;
+use dmq_metadata::throttle::{LISTS, Limits};
+use dmq_metadata::{BrokerId, Image, PartitionKey};
+
+use super::log_ends::named;
+
+/// The most throttled topics that the verdict names.
+const NAMED_MAX: usize = 10;
+
+pub(super) fn assess(health: &mut BrokerHealth, image: &Image) {
+    if health.under_replicated_partitions == 0 || !image.serves_kafka() {
+        return;
+    }
+    let throttles = Limits::all(image).filter_map(|it| throttled(image, &it));
+    health.warnings.extend(throttles.take(NAMED_MAX));
+    let mut lagging = BTreeSet::new();
+    for row in image
+        .partitions()
+        .filter(|it| it.isr.len() < it.replicas.len())
+    {
+        lagging.extend(row.original().iter().filter(|id| !row.is_in_sync(**id)));
+    }
+    let lagging = lagging.into_iter().filter(|id| image.is_active(*id));
+    health
+        .warnings
+        .extend(lagging.filter_map(|id| stragglers(image, id)));
+}
+
+fn throttled(image: &Image, limits: &Limits<'_>) -> Option<BrokerProblem> {
+    let mut brokers = BTreeSet::new();
+    let mut rates = BTreeSet::new();
+    for row in image.partitions_of(limits.topic.id) {
+        let followers = row.original().iter().copied();
+        for id in followers.filter(|id| !row.is_in_sync(*id) && image.is_active(*id)) {
+            if let Some(rate) = row.leader.and_then(|leader| limits.rate(row, leader, id)) {
+                brokers.insert(id);
+                rates.insert(rate);
+            }
+        }
+    }
+    let topic = &limits.topic.name;
+    let message = format!(
+        "a replication throttle of {} bytes/s limits how fast {} can catch up on topic {topic}; \
+         raise the rate, or delete the topic's {} if no move needs them",
+        rates.first()?,
+        named(&brokers),
+        LISTS.join(" and "),
+    );
+    let finding = FindingKind::Moves.finding(message, format!("configs get topics {topic}"));
+    Some(finding.about("topic", topic))
+}
+
+fn stragglers(image: &Image, id: BrokerId) -> Option<BrokerProblem> {
+    let missed = MissedIsrs::of(image, id);
+    if missed.partitions.is_empty() || !missed.has_only_stragglers() {
+        return None;
+    }
+    let message = format!(
+        "broker {id} is in sync except for {}; if that lasts, look in its log for errors about them, \
+         such as a corrupt batch",
+        partition_names(image, missed.partitions.iter().map(|row| row.key()))
+    );
+    let command = format!("partitions list --under-replicated --broker {id}");
+    Some(
+        FindingKind::Partitions
+            .finding(message, command)
+            .about("broker", id),
+    )
+}
+
+fn partition_names(image: &Image, keys: impl Iterator<Item = PartitionKey>) -> String {
+    let name = |(topic, id): PartitionKey| Some(format!("{}-{id}", image.topic_by_id(topic)?.name));
+    keys.filter_map(name).collect::<Vec<_>>().join(", ")
+}
