@@ -106,7 +106,7 @@ impl Cluster<'_> {
             }
             Fault::Pause2 => self.pause(2).await?,
             Fault::Pause5 | Fault::Throttle | Fault::CorruptBatch | Fault::LongTimeoutsPause => {
-                self.pause(5).await?
+                self.pause(5).await?;
             }
             Fault::Pause8 => self.pause(8).await?,
             Fault::Pause15 => self.pause(15).await?,
@@ -117,11 +117,8 @@ impl Cluster<'_> {
             Fault::ReplacedDirectory => fs::remove_dir_all(self.fail_directory().await?.1)?,
             Fault::Crash => crash([&mut self.brokers[VICTIM]]).await,
             Fault::DoubleCrash => {
-                crash([
-                    &mut self.controllers.servers[leader],
-                    &mut self.brokers[VICTIM],
-                ])
-                .await
+                let controller = &mut self.controllers.servers[leader];
+                crash([controller, &mut self.brokers[VICTIM]]).await;
             }
             Fault::Vanish => self.crash_without_controller(active[0]).await?,
             Fault::Truncate => self.truncate(VICTIM)?,
@@ -146,7 +143,7 @@ impl Cluster<'_> {
             Fault::ControllerPause => self.controllers.servers[leader].pause(OUTAGE).await?,
             Fault::ControllerCutOff => {
                 self.cut(&active, &hosts.controllers, Cut::All, OUTAGE)
-                    .await?
+                    .await?;
             }
             Fault::ControllerCrashAll => self.crash_controllers().await?,
             Fault::ControllerRolling => self.restart_controllers().await?,
