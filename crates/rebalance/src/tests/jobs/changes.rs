@@ -68,6 +68,7 @@ fn rebalance_by_bytes_is_not_planned_again_without_sizes() {
     let id = it.submit(&request(GoalKind::Rebalance, &[]), 1);
     it.run(id);
     it.catch_up(it.moving()[0]);
+    it.measure(100);
     it.run(id);
     it.sizes = Snapshot::default();
     it.set_cordon(5, false);
