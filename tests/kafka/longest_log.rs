@@ -129,7 +129,7 @@ async fn intact_leader_does_not_wait_for_a_follower_that_died_earlier() -> anyho
         cluster.run(&["produce", "cut", "b"]).await?;
         // By then, the controller has had three attempts to ask the leader.
         wait_for_records(cluster, 32).await?;
-        kill_all(cluster).await?;
+        cluster.brokers[1].kill()?;
         cluster.brokers[1].start()?;
         cluster.brokers[1].wait_until_ready().await?;
         cluster.run(&["produce", "unwritten", "a"]).await?;
