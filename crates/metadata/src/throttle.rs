@@ -75,7 +75,7 @@ impl Side {
         RATES[self as usize]
     }
 
-    /// Returns the broker's limit, whoever has set it.
+    /// Returns the broker's limit, whether a job or a user has set it.
     pub fn rate(self, image: &Image, id: BrokerId) -> Option<u64> {
         let value = |id| image.property(&Scope::Broker(id), self.rate_config());
         let rate = value(Some(id)).or_else(|| value(None))?;

@@ -1,4 +1,4 @@
-//! Finds the replicas that a throttle slows down whenever they are out of sync, whoever has set it.
+//! Finds the replicas that any throttle slows down whenever they are out of sync.
 
 use super::{LISTS, Pairs, Side, has_lists, parse_list};
 use crate::ids::BrokerId;

@@ -32,7 +32,7 @@ pub(super) struct Writes {
 }
 
 impl Copies {
-    /// Compares every throttle, whoever has set it, with the writes to the moves that it limits.
+    /// Compares every throttle, including a user's, with the writes to the moves that it limits.
     pub fn shortfalls(&self, image: &Image) -> Vec<Shortfall> {
         let mut loads = BTreeMap::new();
         for row in image.moving_partitions() {
