@@ -107,7 +107,7 @@ async fn election_waits_for_a_log_recovery_that_outlasts_its_timeout() -> anyhow
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn intact_leader_does_not_wait_for_a_follower_that_died_earlier() -> anyhow::Result<()> {
     // Only the comparison can end the wait before the test times out.
-    let options = QuorumOptions::of(1).with("kafka.brokers.election-wait-ms", "3600000");
+    let options = QuorumOptions::of(3).with("kafka.brokers.election-wait-ms", "3600000");
     let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;
@@ -127,9 +127,12 @@ async fn intact_leader_does_not_wait_for_a_follower_that_died_earlier() -> anyho
         cluster.run(&["produce", "cut", "a"]).await?;
         cluster.brokers[0].kill()?;
         cluster.run(&["produce", "cut", "b"]).await?;
-        // By then, the controller has had three attempts to ask the leader.
+        // By then, each node has had three attempts to ask the leader.
         wait_for_records(cluster, 32).await?;
+        cluster.step("the leader and the controller crash together");
+        let controller = cluster.quorum.controller().await?;
         cluster.brokers[1].kill()?;
+        cluster.quorum.node(controller)?.kill()?;
         cluster.brokers[1].start()?;
         cluster.brokers[1].wait_until_ready().await?;
         cluster.run(&["produce", "unwritten", "a"]).await?;

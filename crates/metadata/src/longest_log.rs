@@ -2,14 +2,18 @@
 //!
 //! `apply` leaves such a partition offline, because a broker opens its port only once it is
 //! unfenced. The controller collects [`LogEnds`], and proposes a [`LogChoice`] when the [`Elector`]
-//! finds it due, or on request. The partition's row is all that a new controller needs to start over.
+//! finds it due, or on request. The partition's row is enough for a new controller to start over
+//! safely. What a node saw before the outage is only in its memory, and can only shorten the wait.
 
 mod ceilings;
+mod outages;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::time::Duration;
 
 use self::ceilings::Ceilings;
+use self::outages::Outages;
 use crate::command::{Election, Operation};
 use crate::directories::is_available;
 use crate::ids::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId};
@@ -199,6 +203,7 @@ pub struct Elector {
     /// The brokers that are alive, but cannot respond until they have recovered their logs.
     pub starting: BTreeSet<BrokerId>,
     ceilings: Ceilings,
+    outages: Outages,
     /// `None` before the first observation.
     waits: Option<BTreeMap<PartitionKey, Wait>>,
 }
@@ -206,9 +211,6 @@ pub struct Elector {
 #[derive(Clone, Copy, Debug)]
 struct Wait {
     leader_epoch: LeaderEpoch,
-    /// The last known leader when the wait started, if this controller saw that. If it has lost its
-    /// directory since, another replica has that role.
-    last_leader: Option<BrokerId>,
     /// Since when the partition would have a leader without the comparison.
     since: Option<Duration>,
     /// When the broker of a replica was last seen starting.
@@ -228,8 +230,21 @@ impl Wait {
 }
 
 impl Elector {
+    /// Prepares a node that may not elect to take over, and returns what to ask the brokers. All waits
+    /// start over, so that time during which brokers could not return does not count against them.
+    pub fn stand_by(&mut self, image: &Image, now: Duration) -> Questions {
+        *self = Self {
+            ceilings: mem::take(&mut self.ceilings),
+            outages: mem::take(&mut self.outages),
+            ..Self::default()
+        };
+        self.outages.observe(image);
+        self.ceilings.ask(image, now)
+    }
+
     /// Notes which partitions are waiting, and returns what to ask the brokers.
     pub fn observe(&mut self, image: &Image, now: Duration) -> Questions {
+        self.outages.observe(image);
         let (mut waits, before) = (BTreeMap::new(), self.waits.take());
         for partition in image
             .offline_partitions()
@@ -243,10 +258,8 @@ impl Elector {
                 .replicas
                 .iter()
                 .any(|id| self.starting.contains(id));
-            let last_leader = partition.last_known_leader().filter(|_| before.is_some());
             let wait = Wait {
                 leader_epoch: partition.leader_epoch,
-                last_leader: old.map_or(last_leader, |it| it.last_leader),
                 since: has_fallback(image, partition).then_some(since),
                 starting_at: is_starting
                     .then_some(now)
@@ -331,8 +344,8 @@ impl Elector {
         } else {
             // A log on a new disk is empty whatever the partition had, and would erase all others.
             // Of two replicas, it gets the role of last leader only if the other is empty too.
-            let is_trusted =
-                partition.last_known_leader() == wait.last_leader || partition.replicas.len() == 2;
+            let is_pair = partition.replicas.len() == 2 && partition.reassignment.is_none();
+            let is_trusted = is_pair || self.outages.has_original_log(partition);
             (is_trusted || best.is_none_or(|it| it.offset > 0)).then(|| wait.extended(timeout))
         }
     }

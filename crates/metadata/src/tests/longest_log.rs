@@ -5,10 +5,10 @@ use std::time::Duration;
 use dmq_ids::Rng;
 use uuid::Uuid;
 
-use super::fixtures::{Cluster, assigned, elect, set};
+use super::fixtures::{Cluster, assigned, elect, reassign, set};
 use crate::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
 use crate::kafka::tests::{kafka_broker, serving_at};
-use crate::longest_log::{Elector, LogEnd};
+use crate::longest_log::{Elector, LogEnd, Questions};
 use crate::{
     AssignDirectories, Batch, BrokerId, BrokerIncarnation, Command, DirectoryAssignment,
     DirectoryId, Election, Envelope, FeatureLevel, LeaderEpoch, LogTime, MIN_INSYNC_REPLICAS,
@@ -129,8 +129,20 @@ impl Scene {
     }
 
     fn ask(&mut self, now: Duration) {
+        let questions = self.elector.observe(&self.cluster.image, now);
+        self.respond(questions);
+    }
+
+    /// Runs one round of a node that is not the controller.
+    fn stand_by(&mut self, second: u64) {
+        let now = Duration::from_secs(second);
+        let questions = self.elector.stand_by(&self.cluster.image, now);
+        self.respond(questions);
+    }
+
+    fn respond(&mut self, questions: Questions) {
         let image = &self.cluster.image;
-        for (broker, keys) in self.elector.observe(image, now) {
+        for (broker, keys) in questions {
             if let Some(end) = self.logs[broker.0 as usize - 1] {
                 self.elector.record(image, broker, keys[0], end);
             }
@@ -260,6 +272,19 @@ fn replica_that_left_earlier_is_awaited_only_if_it_may_have_more() {
 }
 
 #[test]
+fn new_controller_knows_which_replicas_have_nothing_to_add() {
+    for (after, leader) in [(5, Some(1)), (4, None)] {
+        let mut scene = Scene::with_lonely_leader(5);
+        scene.elector = Elector::default();
+        for second in 3..10 {
+            scene.stand_by(second);
+        }
+        scene.crash_leader(after);
+        assert_eq!(scene.tick(10), leader);
+    }
+}
+
+#[test]
 fn leaders_are_asked_once_about_a_fenced_broker_and_with_a_backoff_if_that_fails() {
     let rounds_with_questions = |scene: &mut Scene| {
         let mut ask = |second| {
@@ -293,6 +318,7 @@ fn early_election_never_passes_over_a_longer_log() {
                     scene.logs[1] = scene.logs[0];
                     scene.cluster.fence(2);
                 }
+                2 => scene.stand_by(second),
                 _ => {}
             }
             scene.tick(second);
@@ -316,6 +342,39 @@ fn empty_log_in_the_last_leaders_own_directory_waits_only_for_the_timeout() {
     scene.crash(&[1]);
     let leaders = [0, TIMEOUT - 1, TIMEOUT].map(|second| scene.tick(second));
     assert_eq!(leaders, [None, None, Some(1)]);
+}
+
+#[test]
+fn new_controller_knows_that_the_last_leader_has_its_own_directory() {
+    let mut scene = Scene::new();
+    scene.logs[0] = Some(end(0, 0));
+    scene.elector = Elector::default();
+    scene.stand_by(0);
+    scene.crash(&[1]);
+    scene.stand_by(0);
+    let leaders = [0, TIMEOUT - 1, TIMEOUT].map(|second| scene.tick(second));
+    assert_eq!(leaders, [None, None, Some(1)]);
+}
+
+#[test]
+fn disks_that_are_replaced_between_two_rounds_are_noticed() {
+    let mut scene = Scene::new();
+    scene.crash(&[]);
+    scene.wipe(2);
+    scene.wipe(1);
+    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
+}
+
+#[test]
+fn single_replica_on_a_new_disk_waits_for_its_unfinished_copy() {
+    let mut scene = Scene::new();
+    scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
+    scene.run(reassign("t", 0, &[1]));
+    scene.run(reassign("t", 0, &[1, 2]));
+    scene.tick(0);
+    scene.cut_power();
+    scene.wipe(1);
+    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
 }
 
 #[test]

@@ -236,7 +236,8 @@ fn waiting(image: &Image, starting: &[BrokerId]) -> Option<BrokerProblem> {
         }
     }
     let alternative = if image.compares_logs() && may_time_out {
-        "the longest remaining log, as the controller may do by itself after a timeout"
+        "the longest remaining log, as the controller may do by itself after a timeout if that log \
+         has records"
     } else if image.compares_logs() {
         "the longest remaining log"
     } else {

@@ -1,5 +1,6 @@
 //! Runs the unclean elections that compare the replicas' logs. [`longest_log`] has the rules.
 
+use std::mem;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -23,11 +24,13 @@ const BACKOFF: Duration = Duration::from_millis(500);
 pub async fn run(handle: Handle, sizes: Sizes) {
     let client = sizes.log_ends.as_deref();
     let elections = async {
+        let mut elector = Elector::default();
         loop {
-            if let Err(error) = Box::pin(lead(&handle, client)).await {
+            if let Err(error) = Box::pin(lead(&handle, client, &mut elector)).await {
                 tracing::warn!(error, "failed to run unclean leader elections; retrying");
             }
-            sleep(INTERVAL).await;
+            elector = stand_by(&handle, client, elector).await.unwrap_or_default();
+            sleep(interval(&handle)).await;
         }
     };
     let probes = async {
@@ -41,11 +44,44 @@ pub async fn run(handle: Handle, sizes: Sizes) {
     tokio::join!(elections, probes);
 }
 
-/// Returns when this node may no longer elect. All waits then start over, so that time during which
-/// brokers could not return does not count against them.
-async fn lead(handle: &Handle, client: Option<&LogEndClient>) -> Result<(), String> {
-    let (term, started) = (handle.status().term, Instant::now());
-    let mut elector = Elector::default();
+fn interval(handle: &Handle) -> Duration {
+    let offline = handle.view().image.counts().offline_partitions;
+    INTERVAL + INTERVAL_PER_PARTITION * u32::try_from(offline).unwrap_or(u32::MAX)
+}
+
+/// Collects what a new controller could no longer learn once a partition's leader is down. Returns
+/// `None` if nothing is worth keeping.
+async fn stand_by(
+    handle: &Handle,
+    client: Option<&LogEndClient>,
+    mut elector: Elector,
+) -> Option<Elector> {
+    let asked = handle.view();
+    let client = client.filter(|_| asked.image.compares_logs())?;
+    let view = Arc::clone(&asked);
+    let observe = move || (elector.stand_by(&view.image, uptime()), elector);
+    let (questions, mut elector) = blocking(observe).await.ok()?;
+    // A node that is behind may have addresses that no longer belong to the brokers.
+    if questions.is_empty() || !handle.status().ready {
+        return Some(elector);
+    }
+    let found = client.ask(&asked.image, questions, SHORT_WAIT).await;
+    let record = move || {
+        for (broker, key, end) in found.ends {
+            elector.record(&asked.image, broker, key, end);
+        }
+        elector
+    };
+    blocking(record).await.ok()
+}
+
+/// Returns when this node may no longer elect.
+async fn lead(
+    handle: &Handle,
+    client: Option<&LogEndClient>,
+    elector: &mut Elector,
+) -> Result<(), String> {
+    let term = handle.status().term;
     let mut retries = ElectionRetries::default();
     loop {
         let (status, view) = (handle.status(), handle.view());
@@ -57,7 +93,6 @@ async fn lead(handle: &Handle, client: Option<&LogEndClient>) -> Result<(), Stri
         let client = client.filter(|it| it.has_listener(&view.image));
         let enabled = client.is_some();
         let is_stored = view.image.compares_logs() == enabled;
-        let offline = u32::try_from(view.image.counts().offline_partitions).unwrap_or(u32::MAX);
         drop(view);
         // Enabling cannot wait for the end of a hold, which is when the brokers return.
         if !is_stored && (enabled || !status.is_leadership_frozen) {
@@ -71,8 +106,8 @@ async fn lead(handle: &Handle, client: Option<&LogEndClient>) -> Result<(), Stri
             return Ok(());
         };
         elector.starting = status.starting_brokers.iter().copied().collect();
-        elector = round(handle, client, elector, &mut retries, started.elapsed()).await?;
-        sleep(INTERVAL + INTERVAL_PER_PARTITION * offline).await;
+        *elector = round(handle, client, mem::take(elector), &mut retries, uptime()).await?;
+        sleep(interval(handle)).await;
     }
 }
 
