@@ -217,6 +217,37 @@ fn replaced_rate_is_shared_until_its_job_ends() {
 }
 
 #[test]
+fn rate_is_rejected_if_it_would_put_a_forgotten_list_into_effect() {
+    for name in LISTS {
+        for (list, to, is_rejected) in [
+            ("*", 2, true),
+            ("0:2", 2, true),
+            ("0:1", 2, false),
+            ("*", 3, false),
+        ] {
+            let mut cluster = cluster(8);
+            cluster.expect(assigned("old", &[&[1, 2]]));
+            cluster.expect(set("old", name, list));
+            let (moves, jobs) = ([step(&cluster, "a", 0, to)], jobs(&[1]));
+            let mut goal = Goal::default();
+            goal.topics.push("a".to_owned());
+            let show = |rate: u64| format!("{rate}/s");
+            let rejects = |choice| {
+                let resolved =
+                    throttle::resolve(&cluster.image, &jobs, choice, &goal, &moves, show);
+                resolved.is_err_and(|it| it.message.contains("(topic old)"))
+            };
+            let choices = [Choice::Rate(1), Choice::Inherit, Choice::Unlimited];
+            assert_eq!(
+                choices.map(rejects),
+                [is_rejected, is_rejected, false],
+                "{name}={list}"
+            );
+        }
+    }
+}
+
+#[test]
 fn resumed_job_inherits_the_rate_in_effect_before_its_own() {
     let (mut cluster, jobs, goal) = (cluster(8), jobs(&[9000]), Goal::default());
     let show = |rate: u64| format!("{rate}/s");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{foreign_among, in_use, involved, new_replicas, own_lists, withdraw};
+use super::{Limits, foreign_among, in_use, involved, new_replicas, own_lists, withdraw};
 use crate::ids::PartitionId;
 use crate::image::Image;
 use crate::moves::{Goal, Jobs, Move};
@@ -44,7 +44,8 @@ impl Choice {
 /// Resolves the choice for a plan. `show` formats a rate.
 ///
 /// # Errors
-/// Fails if a rate is given, and a topic or broker in the plan has a user's throttle.
+/// Fails if a rate is given, and a topic or broker in the plan has a user's throttle. Also fails if a
+/// new job's rate would apply to existing replicas that a user has listed.
 pub fn resolve(
     image: &Image,
     jobs: &Jobs,
@@ -117,6 +118,9 @@ pub fn resolve(
             }
         }
     }
+    if let Some(rate) = resolved.rate.filter(|_| own.is_none()) {
+        check_existing_replicas(image, rate, moves)?;
+    }
     Ok(resolved)
 }
 
@@ -138,19 +142,42 @@ fn check_conflicts(
 ) -> Result<(), Rejection> {
     let needed = new_replicas(image, moves);
     let topics = needed.keys().copied().filter(|_| !is_throttled);
-    let mut names = foreign_among(image, topics, involved(&needed));
+    let names = foreign_among(image, topics, involved(&needed));
     if names.is_empty() {
         return Ok(());
-    }
-    if names.len() > NAMED_MAX {
-        let more = names.split_off(NAMED_MAX).len();
-        names.push(format!("and {more} more"));
     }
     let rule = format!(
         "--throttle would overwrite replication throttles that dmqctl did not set ({}). Omit it to \
          keep them, or remove *.replication.throttled.* with `configs unset`",
-        names.join(", ")
+        abridged(names)
     );
     let code = RejectionCode::InvalidRequest;
     Err(Rejection::new(code, "throttle", rate, &rule))
+}
+
+/// A broker's rate applies to all its listed replicas, so ours would put a forgotten list into effect.
+fn check_existing_replicas(image: &Image, rate: u64, moves: &[Move]) -> Result<(), Rejection> {
+    let mut brokers = involved(&new_replicas(image, moves));
+    brokers.retain(|id| super::rates_of(image, *id).is_some());
+    let listed = Limits::all(image).filter(|it| it.lists_existing_replica(&brokers));
+    let names = foreign_among(image, listed.map(|it| it.topic.id), BTreeSet::new());
+    if names.is_empty() {
+        return Ok(());
+    }
+    let rule = format!(
+        "the throttle would also apply to existing replicas that another client has listed ({}), \
+         and could keep them out of the ISR. Remove *.replication.throttled.replicas with `configs \
+         unset`, or use --no-throttle",
+        abridged(names)
+    );
+    let code = RejectionCode::InvalidRequest;
+    Err(Rejection::new(code, "throttle", rate, &rule))
+}
+
+fn abridged(mut names: Vec<String>) -> String {
+    if names.len() > NAMED_MAX {
+        let more = names.split_off(NAMED_MAX).len();
+        names.push(format!("and {more} more"));
+    }
+    names.join(", ")
 }

@@ -1,5 +1,7 @@
 //! Finds the replicas that any throttle slows down whenever they are out of sync.
 
+use std::collections::BTreeSet;
+
 use super::{LISTS, Pairs, Side, has_lists, parse_list};
 use crate::ids::BrokerId;
 use crate::image::Image;
@@ -31,13 +33,9 @@ impl<'a> Limits<'a> {
 
     /// Returns the bytes per second at which `follower` may catch up with `leader`, if limited.
     pub fn rate(&self, row: &Partition, leader: BrokerId, follower: BrokerId) -> Option<u64> {
-        let is_listed = |(side, id): &(Side, BrokerId)| {
-            let list = self.lists[*side as usize].as_ref();
-            list.is_none_or(|it| it.contains(&(row.partition_id.0, id.0)))
-        };
         [(Side::Leader, leader), (Side::Follower, follower)]
             .into_iter()
-            .filter(is_listed)
+            .filter(|(side, id)| self.lists(*side, row, *id))
             .filter_map(|(side, id)| side.rate(self.image, id))
             .min()
     }
@@ -49,5 +47,19 @@ impl<'a> Limits<'a> {
             let mut others = row.replicas.iter().filter(|id| **id != broker);
             others.any(|leader| self.rate(row, *leader, broker).is_some())
         })
+    }
+
+    /// Whether rates on the brokers would apply to a replica that no move is adding.
+    pub(super) fn lists_existing_replica(&self, brokers: &BTreeSet<BrokerId>) -> bool {
+        let rows = self.image.partitions_of(self.topic.id);
+        rows.filter(|row| row.original().len() > 1).any(|row| {
+            let mut ids = row.original().iter().filter(|id| brokers.contains(id));
+            ids.any(|id| self.lists(Side::Leader, row, *id) || self.lists(Side::Follower, row, *id))
+        })
+    }
+
+    fn lists(&self, side: Side, row: &Partition, id: BrokerId) -> bool {
+        let list = self.lists[side as usize].as_ref();
+        list.is_none_or(|it| it.contains(&(row.partition_id.0, id.0)))
     }
 }
