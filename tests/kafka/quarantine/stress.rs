@@ -97,19 +97,21 @@ impl Drop for BusyCpus {
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn healthy_broker_is_never_quarantined() -> anyhow::Result<()> {
     let name = "stress::healthy_broker_is_never_quarantined";
-    Box::pin(run(name, QuorumOptions::default())).await
+    let fault = BrokerFault::Disk(DiskFault::Hung);
+    Box::pin(run(name, QuorumOptions::default(), fault)).await
 }
 
-/// Nothing then shows that a broker with a stalled metadata fetch still replicates.
+/// The ISRs are then the only evidence, which shows a cut but not a hung disk.
 #[tokio::test]
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn healthy_broker_is_not_quarantined_without_a_connection() -> anyhow::Result<()> {
     let name = "stress::healthy_broker_is_not_quarantined_without_a_connection";
-    Box::pin(run(name, without_connection())).await
+    Box::pin(run(name, without_connection(), BrokerFault::CutOff)).await
 }
 
-/// Runs for `DMQ_STRESS_MINUTES`, but always long enough to apply each stress once.
-async fn run(name: &str, options: QuorumOptions) -> anyhow::Result<()> {
+/// Runs for `DMQ_STRESS_MINUTES`, but always long enough to apply each stress once. It ends
+/// with `fault`, which must lead to a quarantine.
+async fn run(name: &str, options: QuorumOptions, fault: BrokerFault) -> anyhow::Result<()> {
     let minutes = std::env::var(MINUTES).map_or(Ok(30), |text| text.trim().parse::<u64>());
     let minutes = minutes.with_context(|| format!("{MINUTES} must be a whole number"))?;
     let steps = async |cluster: &mut Cluster| {
@@ -119,7 +121,7 @@ async fn run(name: &str, options: QuorumOptions) -> anyhow::Result<()> {
             result = Box::pin(watch(&ports)) => result?,
             result = Box::pin(stress(cluster, Duration::from_mins(minutes))) => result?,
         }
-        Box::pin(detector_still_acts(cluster)).await?;
+        Box::pin(detector_still_acts(cluster, fault)).await?;
         Box::pin(faults::finish_load(cluster)).await
     };
     Box::pin(run_with_verdicts(name, options, steps)).await
@@ -279,11 +281,11 @@ async fn expect_compaction(cluster: &mut Cluster) -> anyhow::Result<()> {
 }
 
 /// The test would prove nothing if the controller could not act on this cluster, or did not log it.
-async fn detector_still_acts(cluster: &mut Cluster) -> anyhow::Result<()> {
+async fn detector_still_acts(cluster: &mut Cluster, fault: BrokerFault) -> anyhow::Result<()> {
     warm_up(cluster).await?;
     expect_no_decision(cluster)?;
-    cluster.step("hanging the disk of broker 1, which must be quarantined");
-    cluster.brokers[1].inject(BrokerFault::Disk(DiskFault::Hung))?;
+    cluster.step(&format!("{fault:?} on broker 1, which must be quarantined"));
+    cluster.brokers[1].inject(fault)?;
     reach(cluster, 1, QuarantineStage::Quarantined).await?;
     cluster.brokers[1].heal()?;
     reach(cluster, 1, QuarantineStage::Probation).await?;
