@@ -135,3 +135,19 @@ groups:
         annotations:
           summary: Log directory {{ $labels.directory }} of broker {{ $labels.broker }} is more than 85% full.
           runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqlogdirectoryalmostfull
+      - alert: DmqBrokerEvictionsBlocked
+        expr: |
+          max by (namespace, name) (dmq_broker_pods_condition{name=~".*",condition="BrokersSafeToStop"}) == 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: No broker may be evicted. A node upgrade will fail, or evict one by force.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokerevictionsblocked
+      - alert: DmqBrokerCertificate
+        expr: |
+          max by (namespace, name) (dmq_broker_pods_condition{name=~".*",condition="BrokerCertificateValid"}) == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The brokers' TLS certificate is expiring or invalid, or its renewal has not reached them.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokercertificate

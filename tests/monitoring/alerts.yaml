@@ -201,3 +201,25 @@ tests:
             exp_annotations:
               summary: Broker 2 looks sick (stuck_fetch), but is not quarantined. Run dmqctl check.
               runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokersick
+  - name: blocked evictions fire after 15 minutes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x70'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x70'}
+      - {series: 'dmq_broker_pods_condition{name="meta",condition="BrokersSafeToStop"}', values: '0x70'}
+      - {series: 'dmq_broker_pods_condition{name="well",condition="BrokersSafeToStop"}', values: '1x2 0x70'}
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+        eval_time: 16m
+        exp_samples: [{labels: '{alertname="DmqBrokerEvictionsBlocked",name="meta"}', value: 1}]
+  - name: certificate problem fires after an hour, a renewal does not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x70'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x70'}
+      - {series: 'dmq_broker_pods_condition{name="meta",condition="BrokerCertificateValid"}', values: '0x70'}
+      - {series: 'dmq_broker_pods_condition{name="well",condition="BrokerCertificateValid"}', values: '1x11 0x70'}
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+        eval_time: 61m
+        exp_samples: [{labels: '{alertname="DmqBrokerCertificate",name="meta"}', value: 1}]

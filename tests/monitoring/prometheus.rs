@@ -79,6 +79,8 @@ async fn dashboard_and_alert_queries_match_exported_metrics() -> anyhow::Result<
             .replace("$job", "dmq-metadata")
             .replace("$__rate_interval", "5m")
     });
+    // The `e2e` suite runs those about the brokers' own metrics.
+    let queries = queries.filter(|query| !query.contains("job=\"kafka/"));
     wait_for(port, "sum(up) == 3").await?;
     // Latency queries return data only if a write happens between two scrapes.
     quorum
@@ -109,7 +111,7 @@ async fn dashboard_and_alert_queries_match_exported_metrics() -> anyhow::Result<
     wait_for(port, "ALERTS{alertname='DmqNoController'}").await
 }
 
-/// Returns the metrics used by the alert rules, except backup metrics, which nodes do not export,
+/// Returns the metrics used by the alert rules, except those that nodes do not export,
 /// those that a healthy cluster omits, and those of log directories, which need real brokers.
 fn alert_metrics() -> BTreeSet<String> {
     let text: String = rules()
@@ -121,6 +123,7 @@ fn alert_metrics() -> BTreeSet<String> {
         .filter(|word| {
             word.starts_with("dmq_") && !word.starts_with("dmq_backup_") && *word != "dmq_alarm"
         })
+        .filter(|word| *word != "dmq_broker_pods_condition")
         .filter(|word| !word.starts_with("dmq_kafka_log_directory_"))
         .filter(|word| !["dmq_kafka_broker_quarantine", "dmq_kafka_broker_sick"].contains(word))
         .map(str::to_owned)

@@ -44,6 +44,13 @@ pub const BROKER_PODS_HEALTHY: &str = "BrokerPodsHealthy";
 pub const BROKERS_SAFE_TO_STOP: &str = "BrokersSafeToStop";
 /// The operator has no broker's pod to replace. Present together with [`BROKERS_SAFE_TO_STOP`].
 pub const BROKERS_UP_TO_DATE: &str = "BrokersUpToDate";
+/// The brokers have the certificate in
+/// [`KAFKA_CERTIFICATE`](crate::names::annotation::KAFKA_CERTIFICATE), and it does not expire soon.
+/// Present only with that annotation.
+pub const BROKER_CERTIFICATE_VALID: &str = "BrokerCertificateValid";
+/// The quorum has the configs in [`CLUSTER_CONFIGS`](crate::names::annotation::CLUSTER_CONFIGS).
+/// False if it rejects them. Present only while there are any.
+pub const CLUSTER_CONFIGS_APPLIED: &str = "ClusterConfigsApplied";
 /// The readiness gate of a broker's pod, which the operator sets once the broker has caught up.
 pub const BROKER_IN_SYNC: &str = "dmq.io/in-sync";
 /// `spec.suspend` is set. The operator still updates the status.

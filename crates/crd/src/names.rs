@@ -67,6 +67,25 @@ pub mod annotation {
     /// Set by users on the custom resource to the name of a Secret. If brokers are waiting to start
     /// and it does not exist, the operator creates it with random passwords.
     pub const KAFKA_PASSWORDS: &str = "dmq.io/kafka-passwords";
+    /// Set by users on the custom resource to the domain of the brokers' pods. Like the passwords,
+    /// the operator then creates [`super::replication_tls`], with a certificate for that domain.
+    pub const KAFKA_REPLICATION_DOMAIN: &str = "dmq.io/kafka-replication-domain";
+    /// Set by users on the custom resource to the name of the Secret with the certificate that
+    /// brokers present to clients. The operator copies each valid one to [`super::broker_tls`], which
+    /// has this annotation too.
+    pub const KAFKA_CERTIFICATE: &str = "dmq.io/kafka-certificate";
+    /// On [`super::broker_tls`], when the certificate expires that pods from before its last change
+    /// serve.
+    pub const PREVIOUS_EXPIRY: &str = "dmq.io/previous-certificate-expiry";
+    /// Set by users on the custom resource to the comma-separated hosts at which clients reach the
+    /// brokers. A renewed certificate must still cover those that the current one covers.
+    pub const KAFKA_CERTIFICATE_HOSTS: &str = "dmq.io/kafka-certificate-hosts";
+    /// Set by users on the custom resource to the configs that `brokers/default` must have, with
+    /// `name=value` on each line.
+    pub const CLUSTER_CONFIGS: &str = "dmq.io/cluster-configs";
+    /// On the custom resource, the comma-separated names from [`CLUSTER_CONFIGS`] that the operator
+    /// must reset if they are removed there. Only the operator sets it.
+    pub const MANAGED_CONFIGS: &str = "dmq.io/managed-configs";
     /// Digest of the inputs from which a task pod was built.
     pub const TASK: &str = "dmq.io/task";
     /// Set on the custom resource to a pod ordinal to rebuild that member on an empty volume. Each
@@ -287,6 +306,16 @@ pub fn pod_disruption_budget(name: &str) -> String {
 /// Returns `<name>-safe-stop`, the PodDisruptionBudget of the Kafka brokers.
 pub fn broker_budget(name: &str) -> String {
     format!("{name}-safe-stop")
+}
+
+/// The Secret with the last valid certificate from [`annotation::KAFKA_CERTIFICATE`].
+pub fn broker_tls(name: &str) -> String {
+    format!("{name}-broker-tls")
+}
+
+/// The Secret with the key store and the CA for the traffic between brokers.
+pub fn replication_tls(name: &str) -> String {
+    format!("{name}-replication-tls")
 }
 
 /// Returns `<name>-peers`, the NetworkPolicy for the Raft port.

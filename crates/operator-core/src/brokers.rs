@@ -2,9 +2,14 @@
 //!
 //! `stops` has the rules, `budget` turns them into a PodDisruptionBudget, and `conditions` explains
 //! them. Only pods with the label [`SAFE_STOP`](dmq_crd::names::label::SAFE_STOP) are acted on.
+//! `certificate` decides which pods a renewal outdates, and `configs` when a cluster-wide config
+//! may change.
 
 mod budget;
+mod certificate;
 mod conditions;
+pub mod configs;
+mod failure;
 pub mod pod;
 mod stops;
 #[cfg(test)]
@@ -21,6 +26,7 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 pub use self::budget::budget;
+pub use self::certificate::ListenerCertificate;
 pub use self::conditions::{CONDITIONS, conditions};
 pub use self::stops::{Replacement, Stops};
 
@@ -32,8 +38,14 @@ const DELETION_WINDOW: SignedDuration = SignedDuration::from_secs(10);
 pub struct ObservedBrokers {
     /// The pods that name the quorum, in order of broker ID.
     pub pods: Vec<Arc<Pod>>,
-    /// The names of the pods that differ from the template of their `OnDelete` StatefulSet.
+    /// The names of the pods that differ from the template of their `OnDelete` StatefulSet, or
+    /// that serve an old certificate.
     pub outdated: BTreeSet<String>,
+    /// Whether a StatefulSet has changed so recently that `outdated` may be incomplete.
+    pub is_revision_pending: bool,
+    pub certificate: Option<ListenerCertificate>,
+    /// The result of the last attempt to set the cluster-wide configs.
+    pub configs: configs::ConfigsState,
     /// The names of the pods that have yet to get the label with which that template opts in.
     pub unlabelled: BTreeSet<String>,
     /// The failed Kubernetes node or zone that a pod or its volume is tied to, by the pod's name.

@@ -2,6 +2,7 @@
 
 pub mod brokers;
 mod ca;
+pub(crate) mod listener;
 #[cfg(test)]
 mod tests;
 
@@ -52,12 +53,7 @@ fn bundle_of(
     role: &str,
     verify: Verify,
 ) -> Result<Bundle, String> {
-    let mut leaf = describe(&chain[0])?;
-    for intermediate in &chain[1..] {
-        let other = describe(intermediate)?;
-        leaf.not_before = leaf.not_before.max(other.not_before);
-        leaf.not_after = leaf.not_after.min(other.not_after);
-    }
+    let leaf = describe_chain(chain)?;
     let authorities = authorities(secret)?;
     let (mut signers, mut rejection) = (Vec::new(), None);
     for authority in authorities.values() {
@@ -97,7 +93,7 @@ pub fn usable_bundle(
     now: Timestamp,
 ) -> Result<Bundle, String> {
     let (bundle, chain) = (bundle(secret)?, certificates(secret, key::CERTIFICATE)?);
-    check_validity(&bundle, now)?;
+    check_validity(&bundle.leaf, now)?;
     let is_named =
         |name: &&str| bundle.leaf.names.contains(*name) || verify_host(&chain[0], name).is_ok();
     let lacking: Vec<&str> = needed
@@ -119,8 +115,8 @@ pub fn usable_bundle(
     Ok(bundle)
 }
 
-fn check_validity(bundle: &Bundle, now: Timestamp) -> Result<(), String> {
-    let (from, until) = (bundle.leaf.not_before, bundle.leaf.not_after);
+fn check_validity(leaf: &Certificate, now: Timestamp) -> Result<(), String> {
+    let (from, until) = (leaf.not_before, leaf.not_after);
     if !(from..until).contains(&now) {
         return Err(format!("tls.crt is only valid from {from} until {until}"));
     }
@@ -226,6 +222,17 @@ fn chain_with_key(secret: &Secret) -> Result<Vec<CertificateDer<'static>>, Strin
         }
         Err(PairError::Certificate(reason)) => Err(format!("tls.crt: {reason}")),
     }
+}
+
+/// Describes the leaf of a chain that is not empty, with the period in which the whole chain is valid.
+fn describe_chain(chain: &[CertificateDer<'_>]) -> Result<Certificate, String> {
+    let mut leaf = describe(&chain[0])?;
+    for intermediate in &chain[1..] {
+        let other = describe(intermediate)?;
+        leaf.not_before = leaf.not_before.max(other.not_before);
+        leaf.not_after = leaf.not_after.min(other.not_after);
+    }
+    Ok(leaf)
 }
 
 fn describe(certificate: &CertificateDer<'_>) -> Result<Certificate, String> {

@@ -9,7 +9,9 @@ pub(crate) mod quiescent;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
+use dmq_api::rest::configs::AlterConfigsRequest;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Client;
 use kube::runtime::events::{Recorder, Reporter};
@@ -21,6 +23,8 @@ use self::failures::LastFailure;
 use self::metrics::Metrics;
 use self::ownership::Ownership;
 use self::quiescent::{LastObservation, WatchHealth};
+use crate::brokers::ListenerCertificate;
+use crate::brokers::configs::ConfigsState;
 use crate::key::Key;
 use crate::member_client::MemberClient;
 use crate::settings::Settings;
@@ -64,6 +68,11 @@ pub(crate) struct QuorumState {
     pub(crate) controller: Option<(Arc<MemberClient>, String)>,
     /// The conditions about the brokers' pods, once those have been observed.
     pub(crate) broker_conditions: Option<Vec<Condition>>,
+    /// The brokers' certificate, and when its Secrets were read.
+    pub(crate) broker_certificate: Option<(ListenerCertificate, Instant)>,
+    pub(crate) cluster_configs: ConfigsState,
+    /// The last request that the controller rejected, and when.
+    pub(crate) rejected_configs: Option<(AlterConfigsRequest, Instant)>,
     /// Whether a broker's pod has been replaced since preferred leaders were last elected.
     pub(crate) has_replaced_broker: bool,
     /// Set if the quorum was at rest in its last reconcile.

@@ -9,6 +9,7 @@ use dmq_api::client::{Client, ClientError, EventStream, SILENCE_MAX};
 use dmq_api::rest::batch::{BatchResponse, ElectionItem, ElectionsRequest};
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerPostRestart, BrokerPreRestart};
 use dmq_api::rest::cluster_health::ClusterHealth;
+use dmq_api::rest::configs::{AlterConfigsRequest, AlterConfigsResponse, ConfigsResponse};
 use dmq_api::rest::controller::ControllerResponse;
 use dmq_api::rest::features::{FeaturesResponse, SetFeaturesRequest};
 use dmq_api::rest::membership::{ObserverRequest, VotersRequest};
@@ -37,8 +38,10 @@ const GRACE: Duration = Duration::from_millis(500);
 const STREAM_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for a membership change, which a majority must commit.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
-/// Timeout for raising the feature level. The next reconcile retries.
-const RAISE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for raising the feature level or changing configs. The next reconcile retries.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+
+const CLUSTER_CONFIGS: &str = "/configs/brokers/default";
 
 /// Queries nodes over a shared connection pool.
 #[derive(Debug)]
@@ -165,6 +168,20 @@ impl MemberClient {
         self.ask(url, "/load").await
     }
 
+    pub async fn cluster_configs(&self, url: &str) -> Result<ConfigsResponse, RequestError> {
+        self.ask(url, CLUSTER_CONFIGS).await
+    }
+
+    pub async fn alter_cluster_configs(
+        &self,
+        url: &str,
+        request: &AlterConfigsRequest,
+    ) -> Result<AlterConfigsResponse, ClientError> {
+        let client = self.access.client(url)?.with_deadline(WRITE_TIMEOUT);
+        let response = client.write(Method::PATCH, CLUSTER_CONFIGS, Some(request));
+        Ok(response.await?.body)
+    }
+
     /// Runs a preferred election for every partition that has another leader.
     pub async fn elect_preferred(&self, url: &str) -> Result<(), ClientError> {
         let (client, mut after) = (self.access.client(url)?, String::new());
@@ -266,7 +283,7 @@ pub async fn raise_feature_level(client: Client, level: u32) -> Result<(), Clien
         feature_level: Some(level),
         flags: None,
     };
-    let client = client.with_deadline(RAISE_TIMEOUT);
+    let client = client.with_deadline(WRITE_TIMEOUT);
     client.set_features(&request).await.map(|_| ())
 }
 

@@ -8,6 +8,7 @@ mod broker_gates;
 mod broker_stops;
 mod check;
 mod client;
+mod cluster_configs;
 mod controller;
 mod crd;
 mod events;

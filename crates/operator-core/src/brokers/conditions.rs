@@ -1,19 +1,25 @@
 //! The conditions and events that name the brokers' pods.
 
 use dmq_api::rest::plans::BrokerLoad;
-use dmq_crd::condition::{BROKER_PODS_HEALTHY, BROKERS_SAFE_TO_STOP, BROKERS_UP_TO_DATE};
+use dmq_crd::condition::{
+    BROKER_CERTIFICATE_VALID, BROKER_PODS_HEALTHY, BROKERS_SAFE_TO_STOP, BROKERS_UP_TO_DATE,
+    CLUSTER_CONFIGS_APPLIED,
+};
 use dmq_crd::{DmqMetadataCluster, Reason};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt as _;
 
-use super::{ObservedBrokers, Stops, pod};
+use super::configs::DesiredConfigs;
+use super::{ObservedBrokers, Stops, failure, pod};
 use crate::report::EventNote;
 
-pub const CONDITIONS: [&str; 3] = [
+pub const CONDITIONS: [&str; 5] = [
     BROKER_PODS_HEALTHY,
     BROKERS_SAFE_TO_STOP,
     BROKERS_UP_TO_DATE,
+    BROKER_CERTIFICATE_VALID,
+    CLUSTER_CONFIGS_APPLIED,
 ];
 /// The most brokers that a condition names.
 const NAMED_MAX: usize = 10;
@@ -26,7 +32,7 @@ enum Cause {
 }
 
 /// A condition's status, reason and message.
-type Verdict = (&'static str, &'static str, String);
+pub(super) type Verdict = (&'static str, Reason, String);
 
 /// Returns the next conditions, and a warning for each broker whose problem `last` does not have.
 pub fn conditions(
@@ -38,23 +44,34 @@ pub fn conditions(
 ) -> (Vec<Condition>, Vec<EventNote>) {
     let last_of = |type_: &str| last.iter().find(|it| it.type_ == type_);
     let load = observed.controller.iter().flat_map(|it| &it.load);
-    let down = load.filter(|it| it.fenced).take(NAMED_MAX);
-    let down: Vec<_> = down.map(|it| describe(cluster, observed, it)).collect();
+    let fenced = load
+        .filter(|it| it.fenced)
+        .map(|it| describe(cluster, observed, it));
+    let unregistered = observed
+        .pods
+        .iter()
+        .filter_map(|it| describe_unregistered(observed, it));
+    let down: Vec<_> = fenced
+        .chain(unregistered.map(|it| (it, true)))
+        .take(NAMED_MAX)
+        .collect();
     let notes: Vec<&str> = down.iter().map(|it| it.0.note.as_str()).collect();
     let pods = match observed.controller {
         None => (
             "Unknown",
-            "Unknown",
+            Reason::Unknown,
             "No controller serves the brokers.".to_owned(),
         ),
         Some(_) if notes.is_empty() => healthy("No broker is fenced."),
-        Some(_) => ("False", "BrokersDown", notes.join(" ")),
+        Some(_) => ("False", Reason::from("BrokersDown"), notes.join(" ")),
     };
     let has_managed = observed.managed().next().is_some();
     let verdicts = [
         (!observed.pods.is_empty()).then_some(pods),
         has_managed.then(|| safe_to_stop(observed, stops)),
         has_managed.then(|| up_to_date(observed, stops)),
+        (observed.certificate.as_ref()).map(|it| it.verdict(observed, now.0)),
+        DesiredConfigs::of(cluster).map(|_| observed.configs.verdict()),
     ];
     let conditions = CONDITIONS
         .into_iter()
@@ -65,7 +82,7 @@ pub fn conditions(
             Some(Condition {
                 type_: type_.to_owned(),
                 status: status.to_owned(),
-                reason: reason.to_owned(),
+                reason: reason.to_string(),
                 message,
                 observed_generation: None,
                 last_transition_time: same.map_or(now, |it| &it.last_transition_time).clone(),
@@ -77,8 +94,8 @@ pub fn conditions(
     (conditions.collect(), events.collect())
 }
 
-fn healthy(message: &str) -> Verdict {
-    ("True", "AsExpected", message.to_owned())
+pub(super) fn healthy(message: &str) -> Verdict {
+    ("True", Reason::AsExpected, message.to_owned())
 }
 
 fn safe_to_stop(observed: &ObservedBrokers, stops: &Stops<'_>) -> Verdict {
@@ -88,11 +105,11 @@ fn safe_to_stop(observed: &ObservedBrokers, stops: &Stops<'_>) -> Verdict {
                 "The operator cannot block unsafe evictions, because the PodDisruptionBudget \
                  {name} selects the brokers. Delete it."
             );
-            ("False", "BudgetConflict", message)
+            ("False", Reason::from("BudgetConflict"), message)
         }
         (None, Some(obstacle)) => (
             "False",
-            "StopUnsafe",
+            Reason::from("StopUnsafe"),
             format!("Evictions wait, because {obstacle}."),
         ),
         (None, None) => healthy("Any one broker may stop."),
@@ -106,7 +123,7 @@ fn up_to_date(observed: &ObservedBrokers, stops: &Stops<'_>) -> Verdict {
     }
     let waiting = (stops.obstacle.as_ref()).map(|it| format!(" The update waits, because {it}."));
     let message = format!("Pods to replace: {count}.{}", waiting.unwrap_or_default());
-    ("False", "BrokersOutdated", message)
+    ("False", Reason::from("BrokersOutdated"), message)
 }
 
 /// Returns the event for a fenced broker, and whether a fault is the cause.
@@ -155,13 +172,30 @@ fn describe(
     (event, !matches!(found, Some((_, Cause::Restart(_)))))
 }
 
+/// Returns the event for a broker that has never got far enough to register.
+fn describe_unregistered(observed: &ObservedBrokers, pod: &Pod) -> Option<EventNote> {
+    let id = pod::broker_id(pod)?;
+    let is_known = observed
+        .controller
+        .as_ref()?
+        .load
+        .iter()
+        .any(|it| it.id == id);
+    if is_known || pod::is_true(pod, "ContainersReady") {
+        return None;
+    }
+    let Cause::Fault(why) = cause(observed, pod) else {
+        return None;
+    };
+    let name = pod.name_any();
+    let note = format!("Broker {id} (pod {name}) has not registered: {why}.");
+    Some(EventNote {
+        pod: Some(name),
+        ..EventNote::warning(Reason::from("BrokerDown"), &note)
+    })
+}
+
 fn cause(observed: &ObservedBrokers, pod: &Pod) -> Cause {
-    let container = pod::container(pod);
-    let waiting = container.and_then(|it| it.state.as_ref()?.waiting.as_ref()?.reason.as_ref());
-    let exit = container.and_then(|it| {
-        let mut states = it.state.iter().chain(&it.last_state);
-        states.find_map(|state| state.terminated.as_ref()?.reason.as_ref())
-    });
     let is_unscheduled = pod::condition(pod, "PodScheduled").is_some_and(|it| it.status == "False");
     let fault = if let Some(node) = observed.lost_nodes.get(&pod.name_any()) {
         format!("the pod or its volume is tied to the lost Kubernetes node or zone {node}")
@@ -171,10 +205,8 @@ fn cause(observed: &ObservedBrokers, pod: &Pod) -> Cause {
         "the pod cannot be scheduled".to_owned()
     } else if pod::is_true(pod, "ContainersReady") {
         "it is running, but sends no heartbeats".to_owned()
-    } else if let Some(reason) = exit {
-        format!("its container has exited ({reason})")
-    } else if let Some(reason) = waiting.filter(|it| *it != "ContainerCreating") {
-        format!("its container is waiting ({reason})")
+    } else if let Some(failure) = failure::describe(pod) {
+        failure
     } else {
         return Cause::Restart("it is starting, or does not respond");
     };

@@ -72,7 +72,7 @@ impl<'a> Stops<'a> {
             replaceable,
             obstacle: view.map_or_else(
                 || Some("no controller serves the brokers".to_owned()),
-                |view| obstacle(view, &pods),
+                |view| missing_certificate(observed).or_else(|| obstacle(view, &pods)),
             ),
         }
     }
@@ -112,6 +112,11 @@ fn is_sole_suspect(view: &ControllerView, id: u32) -> bool {
     let is_this_one = (suspects.next())
         .is_some_and(|it| it.is_critical && it.subject == Some(format!("broker/{id}")));
     is_this_one && suspects.next().is_none()
+}
+
+fn missing_certificate(observed: &ObservedBrokers) -> Option<String> {
+    let is_missing = observed.certificate.as_ref()?.copy.is_none();
+    is_missing.then(|| "a new pod would have no certificate".to_owned())
 }
 
 fn obstacle(view: &ControllerView, pods: &[(&Pod, State)]) -> Option<String> {

@@ -1,5 +1,8 @@
 //! Tests of the decisions about the brokers' pods. Pod `kafka-N` runs broker N.
 
+mod certificate;
+mod configs;
+
 use dmq_api::rest::broker_health::FindingKind;
 use dmq_crd::names::label;
 use serde_json::{Value, json};
@@ -338,4 +341,39 @@ fn fenced_broker_causes_one_event_with_its_pod_cause_and_last_copies() {
         .insert("kafka-1".to_owned(), "n1".to_owned());
     observed.view().load[2].fenced = false;
     assert!(observed.report(&last)[0].ends_with("node or zone n1. It holds no last copy."));
+}
+
+#[test]
+fn error_of_a_broker_is_quoted_even_if_it_has_never_registered() {
+    let exited = |name, code| {
+        let exit = json!({"exitCode": code, "reason": "Error", "message": "a.E: 7d\n\tat a.B"});
+        json!([{"name": name, "lastState": {"terminated": exit}}])
+    };
+    let waiting = json!([{"name": "kafka", "state": {"waiting": {"reason": "PodInitializing"}}}]);
+    for (init, main, expected) in [
+        (
+            json!([]),
+            exited("kafka", 1),
+            Some("container has exited (Error): a.E: 7d"),
+        ),
+        (
+            json!([]),
+            exited("kafka", 137),
+            Some("container has exited (Error)"),
+        ),
+        (
+            exited("jars", 1),
+            waiting.clone(),
+            Some("init container jars has exited (Error): a.E: 7d"),
+        ),
+        (json!([]), waiting, None),
+    ] {
+        let mut observed = healthy();
+        observed.view().load.pop();
+        let status = json!({"initContainerStatuses": init, "containerStatuses": main});
+        observed.pod(2).status = serde_json::from_value(status).unwrap();
+        let note =
+            expected.map(|it| format!("Broker 2 (pod kafka-2) has not registered: its {it}."));
+        assert_eq!(observed.report(&[]), note.as_slice());
+    }
 }

@@ -12,8 +12,8 @@ use super::node::MANAGEMENT;
 const ALERTS: &str = include_str!("alerts.yaml");
 /// The selector for node metrics in [`ALERTS`].
 const NODE_SELECTOR: &str = r#"job=~"dmq-metadata.*""#;
-/// The selector for backup metrics in [`ALERTS`].
-const BACKUP_SELECTOR: &str = r#"name=~".*""#;
+/// The selector for the operator's metrics in [`ALERTS`].
+const OPERATOR_SELECTOR: &str = r#"name=~".*""#;
 
 /// Returns the `PodMonitor` and `PrometheusRule` API resources.
 pub fn monitoring_kinds() -> [ApiResource; 2] {
@@ -58,7 +58,7 @@ impl Desired<'_> {
                 &format!(r#"namespace="{namespace}",job="{namespace}/{name}""#),
             )
             .replace(
-                BACKUP_SELECTOR,
+                OPERATOR_SELECTOR,
                 &format!(r#"namespace="{namespace}",name="{name}""#),
             );
         // This cannot fail: a test parses the file, and Kubernetes names need no escaping.

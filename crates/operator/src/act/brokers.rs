@@ -1,21 +1,20 @@
 //! Executes the decisions about the pods of Kafka brokers.
 
+mod secrets;
+
 use dmq_crd::DmqMetadataCluster;
 use dmq_crd::names::{self, BROKERS_FINALIZER, FIELD_MANAGER, annotation, label};
-use k8s_openapi::api::core::v1::{Node, Pod, Secret};
+use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt as _};
 use serde_json::{Value, json};
 
-use super::create::random_token;
 use crate::brokers::{ObservedBrokers, Replacement, pod};
 use crate::error::{Error, ErrorContext as _};
 
 const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
-/// The keys of the Secret in [`annotation::KAFKA_PASSWORDS`].
-const USERS: [&str; 2] = ["admin", "broker"];
 
 pub(crate) struct BrokerActor<'a> {
     client: &'a Client,
@@ -134,10 +133,8 @@ impl<'a> BrokerActor<'a> {
 
     /// Provides what a broker needs to start, but neither a chart nor the pod itself can get.
     pub(crate) async fn prepare_starts(&self, observed: &ObservedBrokers) -> Result<(), Error> {
-        if let Some(name) = self.cluster.request(annotation::KAFKA_PASSWORDS)
-            && observed.pods.iter().any(|it| pod::started_at(it).is_none())
-        {
-            self.create_passwords(name).await?;
+        if observed.pods.iter().any(|it| pod::started_at(it).is_none()) {
+            self.generate_secrets().await?;
         }
         for pod in observed.managed() {
             let node = pod.spec.as_ref().and_then(|it| it.node_name.as_ref());
@@ -148,20 +145,22 @@ impl<'a> BrokerActor<'a> {
         Ok(())
     }
 
-    /// The Secret has no owner, because the credentials in the quorum outlive the custom resource.
-    async fn create_passwords(&self, name: &str) -> Result<(), Error> {
-        let api = self.api::<Secret>();
-        let found = api.get_metadata_opt(name).await;
-        if found.doing(format!("reading Secret {name}"))?.is_some() {
+    pub(crate) async fn record_managed_configs(&self, names: Option<String>) -> Result<(), Error> {
+        let key = annotation::MANAGED_CONFIGS;
+        if self.cluster.annotations().get(key) == names.as_ref() {
             return Ok(());
         }
-        let mut secret = Secret {
-            string_data: Some(USERS.map(|user| (user.to_owned(), random_token())).into()),
-            ..Secret::default()
-        };
-        secret.metadata.name = Some(name.to_owned());
-        let created = api.create(&PostParams::default(), &secret).await;
-        created.map(drop).doing(format!("creating Secret {name}"))
+        let version = self.cluster.resource_version();
+        let patch = json!({"metadata": {"resourceVersion": version, "annotations": {key: names}}});
+        let api = self.api::<DmqMetadataCluster>();
+        let patched = api
+            .patch(
+                self.cluster.instance(),
+                &PatchParams::default(),
+                &Patch::Merge(patch),
+            )
+            .await;
+        patched.map(drop).doing("recording the managed configs")
     }
 
     async fn annotate_zone(&self, pod: &Pod, node: &str) -> Result<(), Error> {

@@ -20,7 +20,7 @@ use crate::observed::Bundle;
 pub fn given_bundle(secret: &Secret, common_name: &str, now: Timestamp) -> Result<Bundle, String> {
     let chain = chain_with_key(secret)?;
     let bundle = bundle_of(secret, &chain, "client", verify_client)?;
-    check_validity(&bundle, now)?;
+    check_validity(&bundle.leaf, now)?;
     pkcs8(&pem_text(secret, key::PRIVATE_KEY)?)?;
     let parsed = x509_parser::parse_x509_certificate(&chain[0]);
     let subject = parsed.map(|(_, parsed)| parsed.subject().to_string());
@@ -45,12 +45,16 @@ pub fn published_bundle(secret: &Secret) -> Option<Bundle> {
 /// Renders a PEM key store. Both parts are re-encoded, so that Kafka sees nothing else that the
 /// source contained.
 pub fn keystore(pair: &Pair) -> Result<String, String> {
-    let private_key = pem::Pem::new("PRIVATE KEY", pkcs8(&pair.key)?.secret_pkcs8_der());
-    let form = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+    let private_key = key_to_pem(&pkcs8(&pair.key)?);
     let chain: Result<Vec<_>, _> =
         CertificateDer::pem_slice_iter(&clean_pem(pair.certificate.as_bytes())).collect();
     let chain = chain.map_err(|_| "tls.crt must contain PEM certificates")?;
-    Ok(pem::encode_config(&private_key, form) + &to_pem(&chain))
+    Ok(private_key + &to_pem(&chain))
+}
+
+pub(super) fn key_to_pem(key: &PrivatePkcs8KeyDer<'_>) -> String {
+    let form = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+    pem::encode_config(&pem::Pem::new("PRIVATE KEY", key.secret_pkcs8_der()), form)
 }
 
 /// Verifies that a client certificate chains to one of the CAs.
@@ -66,7 +70,7 @@ pub(crate) fn verify_client(
     Ok(())
 }
 
-fn pkcs8(text: &str) -> Result<PrivatePkcs8KeyDer<'static>, &'static str> {
+pub(super) fn pkcs8(text: &str) -> Result<PrivatePkcs8KeyDer<'static>, &'static str> {
     PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes()).map_err(|_| {
         "tls.key must be in PKCS#8 format (-----BEGIN PRIVATE KEY-----), because Kafka reads no \
          other; convert it with `openssl pkcs8 -topk8 -nocrypt`"

@@ -18,6 +18,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
 pub use self::certificates::CertificateMetrics;
+use crate::brokers;
 use crate::key::Key;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -49,6 +50,13 @@ struct Operation {
 struct Object {
     namespace: String,
     name: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct BrokerLabels {
+    namespace: String,
+    name: String,
+    condition: &'static str,
 }
 
 /// Labels of `dmq_cluster_info`, an info metric whose value is always 1.
@@ -102,6 +110,7 @@ pub struct Metrics {
     healthy: Family<Object, Gauge>,
     available: Family<Object, Gauge>,
     backup: Family<Object, Gauge>,
+    brokers: Family<BrokerLabels, Gauge>,
     streams: Gauge,
     shown: Mutex<HashMap<Key, Info>>,
 }
@@ -124,6 +133,7 @@ impl Default for Metrics {
             healthy: Family::default(),
             available: Family::default(),
             backup: Family::default(),
+            brokers: Family::default(),
             streams: Gauge::default(),
             shown: Mutex::default(),
         };
@@ -199,6 +209,11 @@ impl Metrics {
             self.backup.clone(),
         );
         registry.register(
+            "dmq_broker_pods_condition",
+            "1 if this condition about the pods of Kafka brokers is True",
+            self.brokers.clone(),
+        );
+        registry.register(
             "dmq_cluster_info",
             "Leader, term, phase and version of a quorum",
             self.info.clone(),
@@ -266,6 +281,7 @@ impl Metrics {
 
     /// Updates a quorum's metrics from its status.
     pub fn show(&self, key: &Key, status: &DmqMetadataClusterStatus) {
+        self.show_brokers(key, status);
         let info = info(key, status);
         let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
         let before = shown.insert(key.clone(), info.clone());
@@ -289,6 +305,24 @@ impl Metrics {
         available.set(is_true(AVAILABLE));
     }
 
+    fn show_brokers(&self, key: &Key, status: &DmqMetadataClusterStatus) {
+        for condition in brokers::CONDITIONS {
+            let Object { namespace, name } = object(key);
+            let labels = BrokerLabels {
+                namespace,
+                name,
+                condition,
+            };
+            if let Some(found) = status.condition(condition) {
+                self.brokers
+                    .get_or_create(&labels)
+                    .set(i64::from(found.status == "True"));
+            } else {
+                self.brokers.remove(&labels);
+            }
+        }
+    }
+
     /// Exports the `BackupHealthy` condition. The backup controller writes it, so it must be read
     /// from the stored status.
     pub fn show_backups(&self, key: &Key, stored: Option<&DmqMetadataClusterStatus>) {
@@ -303,6 +337,7 @@ impl Metrics {
     /// Removes all series of a custom resource.
     pub fn forget(&self, key: &Key) {
         self.certificates.forget(key);
+        self.show_brokers(key, &DmqMetadataClusterStatus::default());
         self.backup.remove(&object(key));
         let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(info) = shown.remove(key) {

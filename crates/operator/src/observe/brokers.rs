@@ -105,6 +105,7 @@ async fn compare_with_templates(
             .get_opt(name)
             .await
             .doing(format!("reading StatefulSet {name}"))?;
+        observed.is_revision_pending |= set.as_ref().is_some_and(|it| !is_observed(it));
         let Some(revision) = set.as_ref().and_then(wanted_revision) else {
             continue;
         };
@@ -134,14 +135,17 @@ async fn compare_with_templates(
     Ok(())
 }
 
+fn is_observed(set: &StatefulSet) -> bool {
+    (set.status.as_ref()).is_some_and(|it| it.observed_generation == set.metadata.generation)
+}
+
 /// Returns `None` unless the StatefulSet leaves updates to others, and its status is current.
 fn wanted_revision(set: &StatefulSet) -> Option<&String> {
     let (status, strategy) = (
         set.status.as_ref()?,
         set.spec.as_ref()?.update_strategy.as_ref()?,
     );
-    let is_current = status.observed_generation == set.metadata.generation
-        && set.metadata.deletion_timestamp.is_none();
+    let is_current = is_observed(set) && set.metadata.deletion_timestamp.is_none();
     let is_ours = strategy.type_.as_deref() == Some("OnDelete");
     status
         .update_revision

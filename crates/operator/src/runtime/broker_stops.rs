@@ -3,10 +3,10 @@
 //! This polls, because nothing announces that a stop has become unsafe.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use dmq_crd::condition::BROKERS_SERVED;
-use dmq_crd::names::BROKERS_FINALIZER;
+use dmq_crd::names::{BROKERS_FINALIZER, annotation};
 use dmq_crd::{DmqMetadataCluster, Reason};
 use futures::StreamExt as _;
 use futures::stream::iter;
@@ -17,7 +17,7 @@ use kube::ResourceExt as _;
 use kube::runtime::reflector::Store;
 use tokio::time::{sleep, timeout};
 
-use super::events;
+use super::{cluster_configs, events};
 use crate::act::brokers::BrokerActor;
 use crate::brokers::{self, CONDITIONS, ObservedBrokers, Stops, pod};
 use crate::context::Context;
@@ -28,6 +28,8 @@ use crate::report::EventNote;
 use crate::resources::Guarded;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// How often the brokers' TLS Secret is read, once they have a certificate.
+const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(20);
 const RECONCILE_TIMEOUT: Duration = Duration::from_mins(1);
 const RECONCILES_MAX: usize = 32;
 
@@ -83,6 +85,8 @@ async fn reconcile(
     let controller = controller
         .as_ref()
         .map(|(client, url)| (client.as_ref(), url.as_str()));
+    update_certificate(context, cluster, &mut observed).await?;
+    (context.quorums).if_known(&key, |it| observed.configs = it.cluster_configs.clone());
     let budget =
         observe::brokers::complete(&context.client, cluster, controller, &mut observed).await?;
     let stops = Stops::decide(&observed);
@@ -94,18 +98,22 @@ async fn reconcile(
     if cluster.spec.suspend || cluster.is_plan_only() {
         return Ok(());
     }
+    let is_settled =
+        observed.outdated.is_empty() && !observed.is_revision_pending && stops.obstacle.is_none();
+    let has_certificate =
+        (observed.certificate.as_ref()).is_none_or(|it| it.is_ready_for_pods(Timestamp::now()));
     let mut has_replaced = false;
     // Until all pods have the label, the decision overlooks some of them.
     if let Some(next) = stops
         .next_replacement(&observed)
-        .filter(|_| observed.unlabelled.is_empty())
+        .filter(|_| observed.unlabelled.is_empty() && has_certificate)
         && let Some(name) = actor.replace(&next).await?
     {
         (context.quorums).if_known(&key, |it| it.has_replaced_broker = true);
         let note = format!("Replacing the outdated pod {name}");
         let event = EventNote::normal(Reason::from("BrokerPodReplaced"), &note);
         events::publish(context, cluster, &[event]).await;
-    } else if observed.outdated.is_empty() && stops.obstacle.is_none() {
+    } else if is_settled {
         (context.quorums).if_known(&key, |it| {
             has_replaced = std::mem::take(&mut it.has_replaced_broker);
         });
@@ -117,6 +125,38 @@ async fn reconcile(
             .await
             .doing("electing preferred leaders")?;
     }
+    // A quorum that no broker has joined may have lost its data, and be about to be rebuilt.
+    let has_brokers = (observed.controller.as_ref()).is_some_and(|it| !it.load.is_empty());
+    if let Some(controller) = controller.filter(|_| has_brokers) {
+        cluster_configs::reconcile(context, cluster, controller, is_settled).await?;
+    }
+    Ok(())
+}
+
+async fn update_certificate(
+    context: &Context,
+    cluster: &DmqMetadataCluster,
+    observed: &mut ObservedBrokers,
+) -> Result<(), Error> {
+    let Some(source) = cluster.request(annotation::KAFKA_CERTIFICATE) else {
+        return Ok(());
+    };
+    let key = Key::of(cluster);
+    let mut cached = None;
+    (context.quorums).if_known(&key, |it| cached.clone_from(&it.broker_certificate));
+    let cached = cached.filter(|(it, read_at)| {
+        it.source == source && it.copy.is_some() && read_at.elapsed() < CERTIFICATE_INTERVAL
+    });
+    if let Some((certificate, _)) = cached {
+        observed.set_certificate(certificate);
+        return Ok(());
+    }
+    let actor = BrokerActor::new(&context.client, cluster);
+    let certificate = actor.copy_certificate(source, observed).await?;
+    observed.set_certificate(certificate.clone());
+    (context.quorums).if_known(&key, |it| {
+        it.broker_certificate = Some((certificate, Instant::now()))
+    });
     Ok(())
 }
 

@@ -6,7 +6,7 @@ mod page;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use dmq_crd::condition::{BACKUP_HEALTHY, CERTIFICATES_VALID};
+use dmq_crd::condition::{BACKUP_HEALTHY, BROKERS_SAFE_TO_STOP, CERTIFICATES_VALID};
 use dmq_crd::status::OperationType;
 use dmq_crd::{Certificates, DmqMetadataClusterStatus, TlsPort};
 use jiff::Timestamp;
@@ -31,7 +31,9 @@ fn manual_lists_every_metric() {
         name: "meta".to_owned(),
     };
     let status = DmqMetadataClusterStatus {
-        conditions: vec![condition(BACKUP_HEALTHY), condition(CERTIFICATES_VALID)],
+        conditions: [BACKUP_HEALTHY, BROKERS_SAFE_TO_STOP, CERTIFICATES_VALID]
+            .map(condition)
+            .into(),
         ..DmqMetadataClusterStatus::default()
     };
     metrics.show(&key, &status);
