@@ -8,8 +8,10 @@ mod rebuild;
 mod report;
 mod requests;
 mod status;
+mod wait;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use clap::{Parser, Subcommand};
@@ -25,6 +27,7 @@ use crate::commands::kafka;
 use crate::options::Options;
 use crate::output::{line, with_notice};
 use crate::signals::until_signal;
+use crate::units;
 
 /// Inspect and manage a DMQ metadata quorum on Kubernetes.
 #[derive(Parser)]
@@ -61,6 +64,15 @@ enum Command {
     Logs(Logs),
     /// Request a rolling restart. The controller is restarted last.
     Restart(QuorumName),
+    /// Wait until the quorum and its Kafka brokers are up to date and ready. Fails if an updated
+    /// broker keeps crashing.
+    Wait {
+        #[command(flatten)]
+        named: QuorumName,
+        /// Fail after this long. The update continues.
+        #[arg(long, value_name = "DURATION", value_parser = units::duration, default_value = "30m")]
+        max_wait: Duration,
+    },
     /// Transfer leadership to a pod.
     Promote {
         /// Pod ordinal (the number at the end of its name).
@@ -150,6 +162,9 @@ impl Args {
             }
             Command::Logs(args) => logs(kubectl, cluster, &args).await,
             Command::Restart(_) => restart(kubectl, cluster).await,
+            Command::Wait { max_wait, .. } => {
+                wait::run(kubectl, cluster.instance(), max_wait).await
+            }
             Command::Promote { ordinal } => promote(&forwarder, ordinal.into()).await,
             Command::Report { file, .. } => report::run(&forwarder, file).await,
         }
@@ -162,6 +177,7 @@ impl Command {
             Self::Status(named)
             | Self::Restart(named)
             | Self::Logs(Logs { named, .. })
+            | Self::Wait { named, .. }
             | Self::Report { named, .. } => named.name.as_deref(),
             Self::Metadata(_) | Self::Kafka(_) | Self::Promote { .. } => None,
         }

@@ -7,7 +7,7 @@ use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::QuorumResponse;
 use dmq_crd::DmqMetadataClusterStatus as Status;
-use dmq_crd::condition::{BROKER_IN_SYNC, RECONCILING};
+use dmq_crd::condition::{BROKER_CERTIFICATE_VALID, BROKER_IN_SYNC, RECONCILING};
 use dmq_crd::names::label;
 use dmq_crd::status::Role;
 use jiff::Timestamp;
@@ -57,7 +57,7 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             let newest = views.values().max_by_key(|view| view.term);
             let incarnation = or_dash(newest.map(|view| &view.incarnation));
             let identity = vec![("Quorum", name), ("Incarnation", incarnation)];
-            let headline = vec![("Health", or_dash(health.as_ref().map(|it| &it.headline)))];
+            let headline = vec![("Health", headline(&status, health.as_ref()))];
             key_values(&[identity, overview(&status, now), headline].concat())?;
             line("")?;
             format.table(&members(&status, &views))?;
@@ -72,6 +72,15 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             format.table(&event_table(&events, now))
         },
     )
+}
+
+/// The controller does not know the certificate that brokers present to clients.
+fn headline(status: &Status, health: Option<&ClusterHealth>) -> String {
+    let certificate = status.condition(BROKER_CERTIFICATE_VALID);
+    if certificate.is_some_and(|it| it.reason == dmq_crd::Reason::CertificateExpired.as_str()) {
+        return "The brokers' certificate has expired.".to_owned();
+    }
+    or_dash(health.map(|it| &it.headline))
 }
 
 fn findings(problems: &[String], warnings: &[String]) -> impl Iterator<Item = String> {
