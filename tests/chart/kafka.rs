@@ -1,17 +1,24 @@
 //! Renders the `dmq-kafka` chart. `e2e::kafka::chart` installs it.
 
+use std::collections::BTreeMap;
+use std::fs;
 use std::process::Command;
 
 use dmq_crd::DmqMetadataCluster;
 use dmq_harness::checkout;
 use dmq_harness::kube::chart;
+use dmq_metadata::ConfigSpec;
 use serde_json::{Value, json};
 
 use super::{helm, lost, objects, typed};
 
 fn rendered(values: &Value) -> Result<String, String> {
+    rendered_from_yaml(&values.to_string())
+}
+
+fn rendered_from_yaml(values: &str) -> Result<String, String> {
     let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(file.path(), values.to_string()).unwrap();
+    fs::write(file.path(), values).unwrap();
     let (chart, values) = (chart("dmq-kafka"), file.path().to_str().unwrap());
     helm(&[
         "template",
@@ -102,6 +109,26 @@ fn unsafe_or_unknown_value_is_rejected_with_its_name() {
             "authorizer.class.name is set",
         ),
         (json!({"replica": 3}), "replica"),
+        (json!({"quorum": {"replics": 5}}), "quorum.replics is not"),
+        (
+            json!({"quorum": {"pod": {"env": [{"nam": "A"}]}}}),
+            "quorum.pod.env.nam is not",
+        ),
+        (
+            json!({"properties": {"a.b": 9_007_199_254_740_993_u64}}),
+            "a.b: Helm rounds",
+        ),
+        (
+            json!({"podLabels": {"dmq.io/safe-stop": "no"}}),
+            "dmq.io/safe-stop is reserved",
+        ),
+        (
+            json!({"metrics": {"podMonitor": {"enabled": true}}}),
+            "requires metrics.enabled",
+        ),
+        (json!({"heap": "6"}), "heap"),
+        (json!({"heap": "2g"}), "heap must be below"),
+        (json!({"nameOverride": "a".repeat(30)}), "at most 35"),
         (
             json!({"properties": {"node.id": 1}}),
             "node.id is set by the chart",
@@ -120,6 +147,159 @@ fn unsafe_or_unknown_value_is_rejected_with_its_name() {
         let error = rendered(&values).unwrap_err();
         assert!(error.contains(expected), "{values}: {error}");
     }
+}
+
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
+fn every_property_of_the_controller_reaches_the_quorum_or_is_rejected() {
+    let specs = ConfigSpec::controller_configs().map(|it| (it.name, it.default));
+    let shared = [
+        ("min.insync.replicas", "3"),
+        ("unclean.leader.election.enable", "true"),
+    ];
+    let mut properties: BTreeMap<_, _> = specs.chain(shared).collect();
+    let lines: Vec<_> = properties
+        .iter()
+        .map(|(key, value)| format!("{key}={value}"))
+        .collect();
+    properties.extend([
+        ("log.retention.hours", "72"),
+        (
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        ),
+        ("broker.session.timeout.ms", "18000"),
+        ("metadata.max.idle.interval.ms", "500"),
+        ("allow.everyone.if.no.acl.found", "TRUE"),
+    ]);
+    let quorum = object(
+        &json!({"properties": properties}),
+        "DmqMetadataCluster",
+        "kafka-meta",
+    );
+    assert_eq!(
+        quorum["metadata"]["annotations"]["dmq.io/cluster-configs"],
+        lines.join("\n")
+    );
+    let spec = &quorum["spec"];
+    assert_eq!(spec["config"]["broker.session-timeout-ms"], "18000");
+    assert_eq!(spec["config"]["dmq.kraft.raft.max-idle-interval-ms"], "500");
+    assert_eq!(spec["kafka"]["allowEveryoneIfNoAclFound"], true);
+
+    let lists = fs::read_to_string(chart("dmq-kafka") + "/data/properties.yaml").unwrap();
+    let lists: Value = serde_yaml::from_str(&lists).unwrap();
+    for (key, advice) in lists["rejected"].as_object().unwrap() {
+        let error = rendered(&json!({"properties": {key: "1"}})).unwrap_err();
+        assert!(
+            error.contains(key) && error.contains(advice.as_str().unwrap()),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
+fn unquoted_values_and_postgres_mean_what_the_user_wrote() {
+    let values = "
+properties: {log.retention.ms: 9223372036854775807}
+quorum:
+  store: {postgres: {}}
+  config: {kafka.quarantine: off, kafka.kept-records: 10000000, kafka.brokers.connect: false}";
+    let text = rendered_from_yaml(values).unwrap();
+    assert!(text.contains("log.retention.ms=9223372036854775807\n"));
+    let all = objects(&text);
+    let quorum = all.values().find(|it| it["kind"] == "DmqMetadataCluster");
+    let spec = &quorum.unwrap()["spec"];
+    assert_eq!(spec["store"], json!({"postgres": {"sidecar": {}}}));
+    let keys = [
+        "kafka.quarantine",
+        "kafka.kept-records",
+        "kafka.brokers.connect",
+    ];
+    assert_eq!(
+        keys.map(|it| &spec["config"][it]),
+        ["off", "10000000", "false"]
+    );
+}
+
+/// Set `DMQ_WRITE=1` to regenerate the file instead of checking it.
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
+fn list_of_quorum_fields_matches_the_crd() {
+    fn collect(path: &str, schema: &Value, lines: &mut BTreeMap<String, String>) {
+        let schema = schema.get("items").unwrap_or(schema);
+        let is_closed = schema["x-kubernetes-preserve-unknown-fields"].is_null();
+        let Some(fields) = schema["properties"].as_object().filter(|_| is_closed) else {
+            return;
+        };
+        let names: Vec<&str> = fields.keys().map(String::as_str).collect();
+        lines.insert(path.to_owned(), format!("{path}: [{}]\n", names.join(", ")));
+        for (name, field) in fields {
+            collect(&format!("{path}.{name}"), field, lines);
+        }
+    }
+    let crd = json!(dmq_crd::definition::definition());
+    let spec = crd.pointer("/spec/versions/0/schema/openAPIV3Schema/properties/spec");
+    let mut lines = BTreeMap::new();
+    collect("quorum", spec.unwrap(), &mut lines);
+    let mut expected =
+        "# Generated from the CRD by `DMQ_WRITE=1 cargo xtask test chart`: do not edit.\n"
+            .to_owned();
+    expected.extend(lines.into_values());
+    let file = chart("dmq-kafka") + "/data/quorum-fields.yaml";
+    if std::env::var_os("DMQ_WRITE").is_some() {
+        fs::write(&file, &expected).unwrap();
+    }
+    assert_eq!(fs::read_to_string(file).unwrap(), expected);
+}
+
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
+fn name_and_pod_values_reach_every_resource_and_pod() {
+    let values = json!({
+        "enabled": true, "nameOverride": "bus", "scram": {"enabled": true}, "openshift": true,
+        "external": {"enabled": true}, "tls": {"secretName": "tls", "replication": true},
+        "podLabels": {"team": 7}, "podAnnotations": {"a/b": "x: \"y\"\n#"}, "serviceAccountName": "sa",
+        "hookLabels": {"team": 7}, "hookAnnotations": {"a/b": "x: \"y\"\n#"},
+        "podSecurityContext": {"seccompProfile": null}, "quorumAnnotations": {"a/b": true},
+        "containerSecurityContext": {"readOnlyRootFilesystem": false},
+    });
+    let mut pods = 0;
+    for ((kind, name), object) in objects(&rendered(&values).unwrap()) {
+        assert!(name.starts_with("default/kafka-bus"), "{name}");
+        let text = object.to_string();
+        for stale in [
+            "kafka-meta",
+            "kafka-brokers",
+            "\"kafka-passwords",
+            "kafka.default",
+        ] {
+            assert!(!text.contains(stale), "{stale} in {text}");
+        }
+        let pod = match kind.as_str() {
+            "Pod" => &object,
+            "Job" | "StatefulSet" => &object["spec"]["template"],
+            _ => continue,
+        };
+        pods += 1;
+        assert_eq!(pod["metadata"]["labels"]["team"], "7");
+        assert_eq!(
+            pod["metadata"]["annotations"]["a/b"],
+            values["podAnnotations"]["a/b"]
+        );
+        assert_eq!(pod["spec"]["serviceAccountName"], "sa");
+        let security = json!({"runAsNonRoot": true, "fsGroupChangePolicy": "OnRootMismatch"});
+        assert_eq!(pod["spec"]["securityContext"], security);
+        let container = &pod["spec"]["containers"][0];
+        assert_eq!(
+            container["securityContext"]["readOnlyRootFilesystem"],
+            false
+        );
+        assert!(container["resources"]["limits"]["memory"].is_string());
+    }
+    assert_eq!(pods, 3);
+    let quorum = object(&values, "DmqMetadataCluster", "kafka-bus-meta");
+    assert_eq!(quorum["metadata"]["annotations"]["a/b"], "true");
 }
 
 /// What Kubernetes does not let an upgrade change, and what clients and the stored data depend on.
@@ -145,18 +325,19 @@ fn release_5_values_render_the_same_names_and_immutable_fields() {
     cp.args(["-R", &chart("dmq-kafka")]).arg(&copy);
     assert!(cp.status().unwrap().success());
     // `helm upgrade --reuse-values` also replaces the new chart's defaults.
-    std::fs::copy(
+    fs::copy(
         golden.join("dmq-kafka-values.yaml"),
         copy.join("values.yaml"),
     )
     .unwrap();
-    let released = objects(&std::fs::read_to_string(golden.join("dmq-kafka.yaml")).unwrap());
+    let released = objects(&fs::read_to_string(golden.join("dmq-kafka.yaml")).unwrap());
     assert!(!released.is_empty());
     for chart in [copy.to_str().unwrap(), &chart("dmq-kafka")] {
         let values = "--set=scram.enabled=true,external.enabled=true,tls.secretName=tls";
         let text = helm(&["template", "kafka", chart, "--kube-version=1.29.0", values]);
         let now = objects(&text.unwrap());
-        for (key, before) in &released {
+        // The hook's name changes with its template.
+        for (key, before) in released.iter().filter(|it| it.0.0 != "Job") {
             assert!(now.contains_key(key), "{key:?} is missing");
             for field in STABLE_FIELDS {
                 assert_eq!(

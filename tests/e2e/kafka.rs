@@ -7,10 +7,14 @@ mod chart;
 #[allow(dead_code, reason = "these tests choose where the driver runs")]
 mod driver;
 mod import;
+mod metrics;
 mod pods;
 mod rebuild;
+mod release;
+mod renewal;
 mod restarts;
 mod settings;
+mod subchart;
 mod upgrade;
 
 use anyhow::{Context as _, ensure};

@@ -94,10 +94,10 @@ fn unexpandable_class_rejects_resize(quorum: &Quorum, class: &Class) -> anyhow::
 }
 
 /// A copy of the default StorageClass that allows volume expansion. It is deleted on drop.
-struct Class(String);
+pub(crate) struct Class(String);
 
 impl Class {
-    fn expandable(name: &str) -> anyhow::Result<Self> {
+    pub(crate) fn expandable(name: &str) -> anyhow::Result<Self> {
         let all = get(&["storageclass"])?;
         let mut classes = all["items"].as_array().into_iter().flatten();
         let is_default = |class: &&Value| {

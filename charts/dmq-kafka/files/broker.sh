@@ -1,4 +1,6 @@
 # Starts a broker. Kafka's image has no way to derive these properties from the pod.
+#
+# A pod of an older chart runs this script too, if its container restarts during an upgrade.
 . /etc/kafka/chart/client.sh
 id=${POD_NAME##*-}
 host=$POD_NAME.$BROKER_DOMAIN
@@ -28,10 +30,6 @@ done
 [ "$zone" != - ] || zone=
 
 if [ -e /etc/kafka/tls/tls.key ]; then
-  case $(cat /etc/kafka/tls/tls.key) in
-  *"BEGIN PRIVATE KEY"*) ;;
-  *) echo "tls.key must be an unencrypted PKCS#8 key; use openssl pkcs8 -topk8 -nocrypt" && exit 1 ;;
-  esac
   { cat /etc/kafka/tls/tls.key && echo && cat /etc/kafka/tls/tls.crt; } > /tmp/keystore.pem
 fi
 
@@ -46,5 +44,8 @@ END
 /opt/kafka/bin/kafka-storage.sh format --ignore-formatted \
   --cluster-id="$(cat /etc/kafka/dmq/cluster.id)" --config /tmp/server.properties
 # Not in the pod's environment, or the tools that you run there would log at this level too.
-export KAFKA_LOG4J_OPTS=-Dlog4j2.configurationFile=/etc/kafka/chart/log4j2.properties
+export KAFKA_LOG4J_OPTS="${KAFKA_LOG4J_OPTS:--Dlog4j2.configurationFile=/etc/kafka/chart/log4j2.properties}"
+# `extraEnv` may have replaced this option.
+export KAFKA_OPTS="-Djava.security.properties=/etc/kafka/chart/java.security ${KAFKA_OPTS:-}"
+[ -z "${EXPORTER_JAR:-}" ] || . /etc/kafka/chart/exporter.sh
 exec /opt/kafka/bin/kafka-server-start.sh /tmp/server.properties

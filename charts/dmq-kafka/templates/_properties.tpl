@@ -4,11 +4,17 @@
 {{- $listeners := ternary (list "client" "external") (list "client") .Values.external.enabled -}}
 process.roles=broker
 listeners=INTERNAL://:9091,CLIENT://:9092{{ if .Values.external.enabled }},EXTERNAL://:9094{{ end }}
-listener.security.protocol.map=CONTROLLER:SSL,INTERNAL:SASL_PLAINTEXT,CLIENT:{{ $protocol }},EXTERNAL:{{ $protocol }}
-# No value changes this listener, so old and new brokers always reach each other in an update.
+listener.security.protocol.map=CONTROLLER:SSL,INTERNAL:{{ include "dmq-kafka.internalProtocol" . }},CLIENT:{{ $protocol }},EXTERNAL:{{ $protocol }}
+# No upgrade changes this listener, so old and new brokers always reach each other.
 inter.broker.listener.name=INTERNAL
 sasl.mechanism.inter.broker.protocol=PLAIN
 listener.name.internal.sasl.enabled.mechanisms=PLAIN
+{{- if .Values.tls.replication }}
+listener.name.internal.ssl.keystore.type=PEM
+listener.name.internal.ssl.keystore.location=/etc/kafka/replication-tls/keystore.pem
+listener.name.internal.ssl.truststore.type=PEM
+listener.name.internal.ssl.truststore.location=/etc/kafka/replication-tls/ca.crt
+{{- end }}
 {{- range $listeners }}
 {{- if $.Values.tls.secretName }}
 listener.name.{{ . }}.ssl.keystore.type=PEM
@@ -32,8 +38,7 @@ initial.broker.registration.timeout.ms=600000
 # The IP address of a deleted pod may drop packets. Give up on it before the session expires.
 socket.connection.setup.timeout.ms=2000
 socket.connection.setup.timeout.max.ms=4000
-{{- range $key, $value := .Values.properties }}
-{{- /* Helm would print a large number with an exponent. */}}
-{{ $key }}={{ kindIs "string" $value | ternary $value (toJson $value) }}
+{{- range $key, $value := include "dmq-kafka.strings" .Values.properties | fromYaml }}
+{{ $key }}={{ $value }}
 {{- end }}
 {{- end }}

@@ -1,23 +1,37 @@
+{{- define "dmq-kafka.adminUser" -}}
+metadata:
+  labels: {{ include "dmq-kafka.strings" .Values.hookLabels | fromYaml | toJson }}
+  annotations: {{ include "dmq-kafka.strings" .Values.hookAnnotations | fromYaml | toJson }}
+spec:
+  restartPolicy: Never
+  {{- include "dmq-kafka.pod" . | nindent 2 }}
+  containers:
+    - name: admin-user
+      command: [/bin/sh, -eu, /etc/kafka/chart/admin-user.sh]
+      resources: {{ include "dmq-kafka.hookResources" . }}
+      env:
+        {{- include "dmq-kafka.env" . | nindent 8 }}
+      {{- include "dmq-kafka.container" . | nindent 6 }}
+{{- end -}}
+
 {{- if .Values.scram.enabled -}}
+{{- $name := include "dmq-kafka.name" . -}}
+{{- $template := include "dmq-kafka.adminUser" . -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ .Release.Name }}-admin-user
+  # A Job's template is immutable, so `kubectl apply` needs a new name for each one.
+  name: {{ $name }}-admin-user-{{ sha256sum $template | trunc 8 }}
   namespace: {{ $.Release.Namespace }}
+  labels:
+    {{- include "dmq-kafka.selector" . | nindent 4 }}
+    app.kubernetes.io/component: admin-user
   annotations:
     helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   activeDeadlineSeconds: 1800
+  ttlSecondsAfterFinished: 600
   template:
-    spec:
-      restartPolicy: Never
-      {{- include "dmq-kafka.pod" . | nindent 6 }}
-      containers:
-        - name: admin-user
-          command: [/bin/sh, -eu, /etc/kafka/chart/admin-user.sh]
-          resources: {requests: {cpu: 250m, memory: 256Mi}}
-          env:
-            {{- include "dmq-kafka.env" . | nindent 12 }}
-          {{- include "dmq-kafka.container" . | nindent 10 }}
+    {{- $template | nindent 4 }}
 {{- end }}

@@ -1,26 +1,81 @@
 {{- define "dmq-kafka.quorum" -}}
+{{- $name := include "dmq-kafka.name" . -}}
+{{- $properties := include "dmq-kafka.strings" .Values.properties | fromYaml -}}
 # Without accounts, any pod could change the metadata over REST.
 auth: {}
 kafka:
   superUsers: ["User:broker", "User:{{ ternary "admin" "ANONYMOUS" .Values.scram.enabled }}"]
+  {{- with get $properties "allow.everyone.if.no.acl.found" }}
+  allowEveryoneIfNoAclFound: {{ eq (trim . | lower) "true" }}
+  {{- end }}
 config:
+  {{- range $key, $setting := (.Files.Get "data/properties.yaml" | fromYaml).nodeSettings }}
+  {{- with get $properties $key }}
+  {{ $setting }}: {{ trim . | quote }}
+  {{- end }}
+  {{- end }}
   kafka.initial-replication-factor: "3"
   # These are the former names of kafka.brokers.*, so that values can override them under either.
   kafka.sizes.listener: INTERNAL
-  kafka.sizes.security-protocol: SASL_PLAINTEXT
+  kafka.sizes.security-protocol: {{ include "dmq-kafka.internalProtocol" . }}
   kafka.sizes.sasl-mechanism: PLAIN
   kafka.sizes.sasl-user: broker
-  kafka.sizes.sasl-password-file: {{ .Release.Name }}-passwords/broker
+  kafka.sizes.sasl-password-file: {{ $name }}-passwords/broker
+  {{- if .Values.tls.replication }}
+  kafka.sizes.ca-file: {{ $name }}-meta-replication-tls/ca.crt
+  {{- end }}
 {{- end -}}
+
+{{- $name := include "dmq-kafka.name" . }}
+{{- $domain := include "dmq-kafka.brokerDomain" . }}
+{{- $spec := mergeOverwrite (include "dmq-kafka.quorum" . | fromYaml) (deepCopy .Values.quorum) }}
+{{- $_ := set $spec "config" (include "dmq-kafka.strings" $spec.config | fromYaml) }}
+{{- /* YAML reads an unquoted `off` as false. */}}
+{{- range list "kafka.quarantine" "log.level" }}
+{{- if eq (get $spec.config .) "false" }}
+{{- $_ := set $spec.config . "off" }}
+{{- end }}
+{{- end }}
+{{- /* Helm has merged in the default store. */}}
+{{- if kindIs "map" ($spec.store).postgres }}
+{{- $_ := set $spec "store" (dict "postgres" ($spec.store.postgres | default (dict "sidecar" dict))) }}
+{{- end }}
+
+{{- $configs := list }}
+{{- $enforced := (.Files.Get "data/properties.yaml" | fromYaml).clusterConfigs }}
+{{- range $key, $value := include "dmq-kafka.strings" .Values.properties | fromYaml }}
+{{- if has $key $enforced }}
+{{- $configs = append $configs (printf "%s=%s" $key $value) }}
+{{- end }}
+{{- end }}
+
+{{- $hosts := list (include "dmq-kafka.host" .) }}
+{{- range $id := until (int .Values.replicas) }}
+{{- $hosts = append $hosts (printf "%s-%d.%s" $name $id $domain) }}
+{{- if $.Values.external.enabled }}
+{{- $hosts = append $hosts (replace "{id}" (toString $id) $.Values.external.host) }}
+{{- end }}
+{{- end -}}
+
 apiVersion: dmq.io/v1alpha1
 kind: DmqMetadataCluster
 metadata:
-  name: {{ .Release.Name }}-meta
+  name: {{ $name }}-meta
   namespace: {{ $.Release.Namespace }}
   annotations:
     # The operator generates these, because a template would do so on every render.
-    dmq.io/kafka-passwords: {{ .Release.Name }}-passwords
-    # Argo CD then deletes the quorum after its brokers.
-    argocd.argoproj.io/sync-wave: "-1"
+    dmq.io/kafka-passwords: {{ $name }}-passwords
+    {{- if .Values.tls.replication }}
+    dmq.io/kafka-replication-domain: {{ $domain }}
+    {{- end }}
+    {{- with .Values.tls.secretName }}
+    dmq.io/kafka-certificate: {{ quote . }}
+    dmq.io/kafka-certificate-hosts: {{ compact $hosts | uniq | join "," | quote }}
+    {{- end }}
+    # Present even if empty, or the operator would not reset a config that has been removed.
+    dmq.io/cluster-configs: {{ join "\n" $configs | toJson }}
+    {{- /* Argo CD then deletes the quorum after its brokers. */}}
+    {{- $annotations := dict "argocd.argoproj.io/sync-wave" "-1" }}
+    {{- include "dmq-kafka.strings" (mergeOverwrite $annotations (.Values.quorumAnnotations | default dict)) | indent 4 }}
 spec:
-  {{- mergeOverwrite (include "dmq-kafka.quorum" . | fromYaml) .Values.quorum | toYaml | nindent 2 }}
+  {{- toYaml $spec | nindent 2 }}

@@ -1,9 +1,10 @@
+{{- $name := include "dmq-kafka.name" . -}}
 # All Services include pods that are not Ready. A broker can lead partitions before it is Ready, and
 # only the operator can make it so.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   namespace: {{ $.Release.Namespace }}
 spec:
   publishNotReadyAddresses: true
@@ -15,7 +16,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-brokers
+  name: {{ $name }}-brokers
   namespace: {{ $.Release.Namespace }}
 spec:
   clusterIP: None
@@ -31,7 +32,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $.Release.Name }}-{{ $id }}-external
+  name: {{ $name }}-{{ $id }}-external
   namespace: {{ $.Release.Namespace }}
   {{- with $external.annotations }}
   annotations: {{ toJson . | replace "{id}" (toString $id) }}
@@ -40,7 +41,7 @@ spec:
   type: {{ $external.type }}
   publishNotReadyAddresses: true
   selector:
-    statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-{{ $id }}
+    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $id }}
   ports:
     - name: external
       port: 9094

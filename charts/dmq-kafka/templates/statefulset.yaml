@@ -1,11 +1,15 @@
+{{- $name := include "dmq-kafka.name" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   namespace: {{ $.Release.Namespace }}
+  annotations:
+    # Tells apart several aliases of this chart in one release.
+    dmq.io/chart: {{ .Chart.Name }}
 spec:
   replicas: {{ int .Values.replicas }}
-  serviceName: {{ .Release.Name }}-brokers
+  serviceName: {{ $name }}-brokers
   podManagementPolicy: Parallel
   # The operator replaces the pods, whenever the controller says that one may stop.
   updateStrategy: {type: OnDelete}
@@ -16,9 +20,16 @@ spec:
     metadata:
       labels:
         {{- include "dmq-kafka.selector" . | nindent 8 }}
-        dmq.io/broker-of: {{ .Release.Name }}-meta
+        dmq.io/broker-of: {{ $name }}-meta
         dmq.io/safe-stop: "true"
+        {{- include "dmq-kafka.strings" .Values.podLabels | indent 8 }}
       annotations:
+        {{- include "dmq-kafka.strings" .Values.podAnnotations | indent 8 }}
+        kubectl.kubernetes.io/default-container: kafka
+        {{- with .Values.tls.secretName }}
+        # Naming another Secret is an update that `kubectl dmq wait` must see at once.
+        dmq.io/kafka-certificate: {{ quote . }}
+        {{- end }}
         checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum }}
         # Not in the ConfigMap, or a bad update would reach the old pods whose containers restart.
         dmq.io/server-properties: |
@@ -45,32 +56,41 @@ spec:
         {{- end }}
         {{- end }}
       {{- include "dmq-kafka.pod" . | nindent 6 }}
-        - {name: quorum, configMap: {name: {{ .Release.Name }}-meta-kafka}}
-        - {name: quorum-tls, secret: {secretName: {{ .Release.Name }}-meta-kafka, defaultMode: 288}}
+        - {name: quorum, configMap: {name: {{ $name }}-meta-kafka}}
+        - {name: quorum-tls, secret: {secretName: {{ $name }}-meta-kafka, defaultMode: 288}}
         - name: pod
           downwardAPI:
             items:
               - {path: zone, fieldRef: {fieldPath: "metadata.annotations['dmq.io/zone']"}}
               - {path: server.properties, fieldRef: {fieldPath: "metadata.annotations['dmq.io/server-properties']"}}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+      {{- with .Values.initContainers }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         - name: kafka
           command: [/bin/sh, -eu, /etc/kafka/chart/broker.sh]
           env:
-            {{- include "dmq-kafka.env" . | nindent 12 }}
-            - {name: KAFKA_HEAP_OPTS, value: "-XX:MaxRAMPercentage=50"}
-            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            {{- with .Values.external }}
-            {{- if .enabled }}
-            {{- $isNodePort := eq .type "NodePort" }}
-            - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
-            - {name: EXTERNAL_HOST, value: {{ quote .host }}}
-            - {name: EXTERNAL_PORT, value: "{{ ternary (int .firstNodePort) 9094 $isNodePort }}"}
-            - {name: EXTERNAL_PORT_STEP, value: "{{ ternary 1 0 $isNodePort }}"}
+            {{- $overridden := list }}
+            {{- range .Values.extraEnv }}
+            {{- $overridden = append $overridden .name }}
             {{- end }}
+            {{- range include "dmq-kafka.brokerEnv" . | fromYamlArray }}
+            {{- if not (has .name $overridden) }}
+            - {{ toJson . }}
+            {{- end }}
+            {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
             {{- end }}
           ports:
             - {name: internal, containerPort: 9091}
             - {name: client, containerPort: 9092}
+            {{- if (.Values.metrics).enabled }}
+            - {name: metrics, containerPort: 9404}
+            {{- end }}
           # A broker opens its ports once the controller has unfenced it. Recovering large logs after
           # a crash is slow, so allow 30 minutes.
           startupProbe: {tcpSocket: {port: internal}, periodSeconds: 2, failureThreshold: 900}
@@ -82,9 +102,19 @@ spec:
             - {name: quorum, mountPath: /etc/kafka/dmq}
             - {name: quorum-tls, mountPath: /etc/kafka/dmq-tls}
             - {name: pod, mountPath: /etc/kafka/pod}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+        {{- range .Values.sidecars }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
+        {{- if .Values.tls.replication }}
+        # This template is immutable, so Kubernetes rejects a change even where Helm cannot check it.
+        annotations: {dmq.io/encrypted-replication: "true"}
+        {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}

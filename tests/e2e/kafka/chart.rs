@@ -4,23 +4,14 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use anyhow::{Context as _, anyhow, ensure};
-use dmq_harness::kafka::Distribution;
+use anyhow::{Context as _, ensure};
 use dmq_harness::kube::{
-    Namespace, Operator, Quorum, chart, evict, get, helm, kubectl, kubectl_rejected, signal, until,
+    Namespace, Operator, chart, evict, get, helm, kubectl, kubectl_rejected, signal, until,
 };
-use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
-use tokio::process::Command;
-use tokio::runtime::Runtime;
 
-use super::driver::Driver;
-use super::pods::{IMAGE, apply_all, print_logs, stop_cleanly, wait_ready};
-use super::secret;
-
-/// Built by `cargo xtask images --with-kafka`.
-const OLDEST_IMAGE: &str = "localhost/kafka:oldest";
-const BROKERS: &str = "--selector=app.kubernetes.io/name=kafka";
+use super::pods::{IMAGE, apply_all, print_logs, stop_cleanly};
+use super::release::{BROKERS, Release};
 
 type Step = fn(&mut Release) -> anyhow::Result<()>;
 
@@ -35,14 +26,6 @@ const STEPS: [(&str, Step); 6] = [
     ("rolling back a bad image", roll_back),
     ("upgrading Kafka", upgrade_kafka),
 ];
-
-/// An installed chart with a client that keeps writing.
-pub(super) struct Release {
-    pub(super) quorum: Quorum,
-    pub(super) shell: Shell,
-    driver: Driver,
-    runtime: Runtime,
-}
 
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
@@ -70,18 +53,6 @@ fn chart_fails_no_write_from_installation_to_removal() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns `java` on the nodes' network, where neither Services nor their names work.
-fn java_outside() -> anyhow::Result<Command> {
-    let java = Distribution::newest()?.java();
-    let Ok(network) = std::env::var("DMQ_TEST_CLUSTER_NETWORK") else {
-        return Ok(java.into());
-    };
-    let mut command = Command::new("nsenter");
-    command.arg(format!("--net={network}"));
-    command.arg(java.get_program()).args(java.get_args());
-    Ok(command)
-}
-
 /// Returns who holds the operator's Lease, and since when.
 fn lease_holder() -> anyhow::Result<[Value; 2]> {
     until("the Lease is held", || {
@@ -91,152 +62,6 @@ fn lease_holder() -> anyhow::Result<[Value; 2]> {
         let is_running = (pods.lines()).any(|it| holder.contains(it.trim_start_matches("pod/")));
         Ok(is_running.then(|| ["holderIdentity", "acquireTime"].map(|it| spec[it].clone())))
     })
-}
-
-impl Release {
-    pub(super) fn install(
-        ns: &str,
-        chart: &str,
-        replicas: usize,
-        properties: &Value,
-    ) -> anyhow::Result<Self> {
-        let (shell, runtime) = (Shell::new("")?, Runtime::new()?);
-        let internal =
-            "--output=jsonpath={.items[*].status.addresses[?(@.type=='InternalIP')].address}";
-        let addresses = kubectl(&["get", "nodes", internal])?;
-        let addresses: Vec<&str> = addresses.split(' ').collect();
-        shell.out(&format!(
-            "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kafka \
-             -keyout tls.key -out tls.crt -addext \
-             'subjectAltName=DNS:kafka.{ns}.svc,DNS:*.kafka-brokers.{ns}.svc,IP:{}' && \
-             kubectl create secret generic tls -n {ns} --from-file=tls.key --from-file=tls.crt \
-             --from-file=ca.crt=tls.crt",
-            addresses.join(",IP:")
-        ))?;
-        let small = |memory| json!({"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"memory": memory}});
-        let values = json!({
-            "replicas": replicas, "properties": properties,
-            "image": OLDEST_IMAGE, "resources": small("1Gi"), "quorum": {"pod": {"resources": small("512Mi")}},
-            "tls": {"secretName": "tls"}, "scram": {"enabled": true}, "external": {"enabled": true},
-        });
-        let file = shell.dir().join("values.json");
-        std::fs::write(&file, values.to_string())?;
-        let values = format!("--values={}", file.display());
-        println!(
-            "{}",
-            helm(&["install", "kafka", chart, "-n", ns, &values, "--timeout=8m"])?
-        );
-
-        let java = java_outside()?;
-        let driver = runtime.block_on(async { Driver::start_with(java, shell.dir()) })?;
-        let quorum = Quorum::named(ns, "kafka-meta");
-        let mut release = Self {
-            quorum,
-            shell,
-            driver,
-            runtime,
-        };
-        release.settle(replicas)?;
-        release.start_load(addresses[0])?;
-        Ok(release)
-    }
-
-    fn start_load(&mut self, address: &str) -> anyhow::Result<()> {
-        let password = secret(&self.quorum, "kafka-passwords", "admin")?;
-        let login = format!(
-            "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"admin\" \
-             password=\"{password}\";"
-        );
-        for (key, value) in [
-            ("security.protocol", "SASL_SSL"),
-            ("sasl.mechanism", "SCRAM-SHA-512"),
-            ("sasl.jaas.config", &login),
-            ("ssl.truststore.type", "PEM"),
-            (
-                "ssl.truststore.certificates",
-                &secret(&self.quorum, "tls", "ca.crt")?,
-            ),
-        ] {
-            self.run(&["client-config", key, value])?;
-        }
-        self.run(&[
-            "connect",
-            &format!("{address}:31090,{address}:31091,{address}:31092"),
-        ])?;
-        self.plugin("topics create load --replica-assignment 0:1:2,1:2:0,2:0:1")?;
-        // This must not block any of the restarts.
-        self.plugin("topics create single --replica-assignment 2")?;
-        // A write fails after Kafka's default time.
-        self.run(&["load-start", "load", "delivery.timeout.ms=120000"])?;
-        self.run(&["load-progress"]).map(drop)
-    }
-
-    pub(super) fn run(&mut self, words: &[&str]) -> anyhow::Result<String> {
-        let response = self.runtime.block_on(self.driver.run(words, || Ok(())))?;
-        response.map_err(|error| anyhow!("{} failed: {error}", words[0]))
-    }
-
-    pub(super) fn plugin(&self, arguments: &str) -> anyhow::Result<String> {
-        let ns = self.quorum.namespace();
-        self.shell
-            .out(&format!("kubectl dmq {arguments} -q kafka-meta -n {ns}"))
-    }
-
-    pub(super) fn upgrade(&self, value: &str) -> anyhow::Result<String> {
-        let (chart, ns) = (chart("dmq-kafka"), self.quorum.namespace());
-        helm(&[
-            "upgrade",
-            "kafka",
-            &chart,
-            "-n",
-            ns,
-            "--reuse-values",
-            "--set",
-            value,
-        ])
-    }
-
-    pub(super) fn pods(&self) -> anyhow::Result<Vec<Value>> {
-        let mut list = get(&["pods", "-n", self.quorum.namespace(), BROKERS])?;
-        Ok(serde_json::from_value(list["items"].take())?)
-    }
-
-    fn wait_condition(&self, type_: &str, status: &str, part: &str) -> anyhow::Result<()> {
-        until(&format!("{type_} is {status}, with `{part}`"), || {
-            let all = self.quorum.status()?;
-            let found = Quorum::condition(&all, type_);
-            ensure!(
-                found.is_some_and(|it| it.0 == status && it.2.contains(part)),
-                "{found:?}"
-            );
-            Ok(Some(()))
-        })
-    }
-
-    /// Waits until all pods are up to date and Ready, and fails if two were ever unready at once.
-    fn roll(&self) -> anyhow::Result<()> {
-        let (ns, mut most) = (self.quorum.namespace(), 0);
-        for updated in 1..=3 {
-            until(&format!("{updated} pods are updated"), || {
-                let set = get(&["statefulset", "kafka", "-n", ns])?;
-                let count = |name: &str| set["status"][name].as_u64().unwrap_or(0);
-                most = most.max(3 - count("readyReplicas"));
-                let is_current =
-                    set["status"]["observedGeneration"] == set["metadata"]["generation"];
-                Ok((is_current && count("updatedReplicas") >= updated).then_some(()))
-            })?;
-        }
-        ensure!(most <= 1, "{most} brokers were unready at once");
-        self.settle(3)
-    }
-
-    pub(super) fn settle(&self, replicas: usize) -> anyhow::Result<()> {
-        for id in 0..replicas {
-            wait_ready(self.quorum.namespace(), &format!("kafka-{id}"))?;
-        }
-        self.wait_condition("BrokersUpToDate", "True", "")?;
-        self.wait_condition("BrokersSafeToStop", "True", "")
-    }
 }
 
 fn check_installation(release: &mut Release) -> anyhow::Result<()> {

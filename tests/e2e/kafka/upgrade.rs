@@ -1,17 +1,17 @@
 //! Upgrades the previous release's operator and `dmq-kafka` chart under load, while a job drains a
-//! quarantined broker.
+//! quarantined broker. Then it renews the brokers' certificate, and scrapes them.
 
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::jobs::{Job, JobState};
-use dmq_harness::kube::{Namespace, Operator, chart, until};
+use dmq_harness::kube::{Namespace, Operator, chart, helm, until};
 use dmq_harness::release;
 use serde_json::{Value, json};
 
-use super::chart::Release;
 use super::pods::print_logs;
-use super::settle;
+use super::release::Release;
+use super::{metrics, renewal, secret, settle};
 
 const PREVIOUS: release::Release = release::Release::NEWEST;
 const BROKERS: usize = 4;
@@ -45,43 +45,52 @@ fn previous_version_upgrades_during_a_throttled_drain() -> anyhow::Result<()> {
 
 fn run(operator: &Operator, kafka: &mut Release) -> anyhow::Result<()> {
     ensure!(kafka.quorum.status()?["version"] == PREVIOUS.version);
-    let brokers = broker_processes(kafka)?;
+    let brokers = kafka.broker_processes()?;
     println!("starting the drain");
     let job = start_drain(kafka)?;
     released_plugin(kafka, "brokers quarantine 3 --reason upgrade")?;
     expect_slow_drain(kafka, &job)?;
 
-    println!("upgrading the operator, the quorum and the chart");
+    println!("upgrading the operator and the quorum");
     operator.replace_with(&chart("dmq-operator"))?;
     wait_upgraded(kafka)?;
-    kafka.upgrade(&format!("replicas={BROKERS}"))?;
+    ensure!(
+        kafka.broker_processes()? == brokers,
+        "a broker has restarted"
+    );
     kafka.run(&["load-progress"])?;
     expect_slow_drain(kafka, &job)?;
     let rows: Value = serde_json::from_str(&kafka.plugin("brokers list -o json")?)?;
     ensure!(rows[3]["quarantine"]["reason"] == "upgrade", "{rows}");
 
-    println!("finishing the drain");
+    println!("upgrading the chart, and finishing the drain");
+    let jar = metrics::start_mirror(kafka)?;
+    kafka.upgrade(&format!("metrics.enabled=true,metrics.jar={jar}"))?;
     kafka.plugin("brokers release 3")?;
     finish_drain(kafka, &job)?;
-    kafka.settle(BROKERS)?;
-    ensure!(
-        broker_processes(kafka)? == brokers,
-        "a broker has restarted"
-    );
+    kafka.plugin("wait")?;
+
+    println!("renewing the certificate");
+    // The brokers must not depend on the download again.
+    metrics::stop_mirror(kafka)?;
+    renewal::check(kafka)?;
+    println!("scraping the brokers");
+    metrics::check(kafka)?;
     for topic in [TOPIC, "load"] {
         kafka.run(&["load-select", topic])?;
         let records = kafka.run(&["load-finish"])?;
         println!("all {records} records of {topic} are stored");
     }
-    Ok(())
+    change_admin_password(kafka)
 }
 
-fn broker_processes(kafka: &Release) -> anyhow::Result<Vec<Value>> {
-    let container = |pod: &Value| {
-        let id = pod.pointer("/status/containerStatuses/0/containerID");
-        id.cloned().context("a broker has no container")
-    };
-    kafka.pods()?.iter().map(container).collect()
+fn change_admin_password(kafka: &Release) -> anyhow::Result<()> {
+    let password = || secret(&kafka.quorum, "kafka-passwords", "admin");
+    let old = password()?;
+    kafka.run_guide("admin-password")?;
+    ensure!(password()? != old);
+    // It logs in with the password in the Secret.
+    helm(&["test", "kafka", "-n", kafka.quorum.namespace()]).map(drop)
 }
 
 /// Runs the previous release's `kubectl dmq`.

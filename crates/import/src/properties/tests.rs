@@ -521,3 +521,21 @@ fn exported_controllers_get_a_plain_login_if_the_nodes_have_no_suitable_one() {
         assert_has(&files.to_do.concat(), &[own, "unencrypted"], &["c0ffee"]);
     }
 }
+
+/// The chart's own test renders the lists in this file.
+#[test]
+fn kafka_chart_handles_every_key_that_a_controller_acts_on() {
+    let chart = std::fs::read_to_string("../../charts/dmq-kafka/data/properties.yaml").unwrap();
+    // In a broker's file, these apply to that broker.
+    let local = "ssl.* security.providers principal.builder.class client.quota.callback.class \
+                 metric.reporters kafka.metrics.reporters max.connection* connections.* log.local.*";
+    let missing = table::MISSING
+        .iter()
+        .flat_map(|it| it.keys.split_whitespace());
+    let settings = table::SETTINGS.iter().map(|it| it.0);
+    for key in missing.chain(settings).chain(table::configs()) {
+        let is_local = local.split(' ').any(|it| table::matches(it, key));
+        let is_listed = chart.split([' ', ':', '\n']).any(|it| it == key);
+        assert_ne!(is_local, is_listed, "{key}");
+    }
+}

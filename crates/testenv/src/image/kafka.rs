@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::oci;
 use super::store::{Archive, Store};
+use crate::apt;
 use crate::kafka::{NEWEST, OLDEST, install};
 use crate::process::{output, step};
 use crate::sha256::hash;
@@ -32,6 +33,7 @@ pub(super) fn archive(store: &Store, reference: &str, version: &str) -> anyhow::
     if let Some(archive) = store.find(reference, &key) {
         return Ok(archive);
     }
+    apt::provide(&[("busybox", "busybox"), ("mvn", "maven")])?;
     let dir = tempfile::tempdir()?;
     fs::write(dir.path().join("kafka.sh"), SCRIPT)?;
     let mut script = Command::new("sh");

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Usage: kafka.sh LIBS
 #
-# Builds `layer.tar` in the current directory, from the host's JDK and shell and the Kafka jars in
-# the directory LIBS.
+# Builds `layer.tar` in the current directory, from the host's JDK and BusyBox and the Kafka jars
+# in the directory LIBS.
 set -eu
 export LC_ALL=C
 umask 022
@@ -15,9 +15,14 @@ mkdir -p root/bin root/etc root/opt/java root/opt/kafka/bin root/opt/kafka/libs 
 (cd "$java" && find -L bin/java conf lib -type f -readable ! -name src.zip ! -name ct.sym \
     ! -name classes_nocoops.jsa -exec cp --dereference --parents -t "$OLDPWD/root/opt/java" {} +)
 cp "$libs"/*.jar root/opt/kafka/libs
-cp /bin/sh /bin/cat /bin/sleep root/bin
+# Kafka's image is based on Alpine, and has these commands from BusyBox too.
+cp "$(command -v busybox)" root/bin
+for command in sh cat sleep sha256sum timeout wget; do ln -s busybox "root/bin/$command"; done
+# A test serves this directory in place of Maven Central.
+mvn --batch-mode --quiet dependency:copy -DoutputDirectory="$PWD/root/srv" \
+    -Dartifact=io.prometheus.jmx:jmx_prometheus_javaagent:1.0.1
 # Each line is like `libc.so.6 => /lib/x86_64-linux-gnu/libc.so.6 (0x00007f)`.
-ldd root/bin/* "$java/bin/java" "$java/lib/server/libjvm.so" "$java/lib/libzip.so" |
+ldd root/bin/busybox "$java/bin/java" "$java/lib/server/libjvm.so" "$java/lib/libzip.so" |
     grep -v "$java" | grep -o '[[:space:]]/[^ ]*' | sort -u |
     xargs cp --dereference --parents -t root
 echo 'appuser:x:1000:1000::/home/appuser:/bin/sh' >root/etc/passwd
@@ -35,6 +40,7 @@ END
 }
 launcher kafka-server-start.sh kafka.Kafka
 launcher kafka-storage.sh kafka.tools.StorageTool
+launcher kafka-features.sh org.apache.kafka.tools.FeatureCommand
 launcher kafka-topics.sh org.apache.kafka.tools.TopicCommand
 if grep -q org/apache/kafka/tools/ConfigCommand.class "$libs"/kafka-tools-[0-9]*.jar; then
     launcher kafka-configs.sh org.apache.kafka.tools.ConfigCommand

@@ -330,6 +330,7 @@ pub(super) const SUITES: [Suite; 25] = [
                 Need::LatestReleaseImages,
                 Need::ReleaseBuild,
                 Need::KafkaImage,
+                Need::Prometheus,
                 Need::Kind,
             ],
             ..Form::whole(7200)

@@ -1,0 +1,75 @@
+{{- /* Rejects values that are unsafe, or that would have no effect. It renders nothing. */}}
+{{- $properties := .Files.Get "data/properties.yaml" | fromYaml }}
+{{- range $key, $value := .Values.properties }}
+{{- $isAuthorizer := and (eq $key "authorizer.class.name") $.Values.scram.enabled }}
+{{- if or (has $key $properties.owned) (hasPrefix "listener.name.internal." $key) $isAuthorizer }}
+{{- fail (printf "properties: %s is set by the chart" $key) }}
+{{- end }}
+{{- $isStandard := eq (toString $value) "org.apache.kafka.metadata.authorizer.StandardAuthorizer" }}
+{{- if and $value (not $isStandard) (hasKey $properties.rejected $key) }}
+{{- fail (printf "properties: %s would have no effect on the controller; %s" $key (get $properties.rejected $key)) }}
+{{- end }}
+{{- if and (eq $key "min.insync.replicas") (not (kindIs "invalid" $value)) (lt (int $value) 2) }}
+{{- fail "properties: a min.insync.replicas below 2 can lose records; set it on a topic instead" }}
+{{- end }}
+{{- end }}
+
+{{- /* Kubernetes would drop an unknown field, and Helm would at most warn. */}}
+{{- define "dmq-kafka.checkFields" }}
+{{- if kindIs "slice" .value }}
+{{- range .value }}
+{{- include "dmq-kafka.checkFields" (dict "fields" $.fields "path" $.path "value" .) }}
+{{- end }}
+{{- else if and (kindIs "map" .value) (hasKey .fields .path) }}
+{{- $known := get .fields .path }}
+{{- range $key, $value := .value }}
+{{- if not (or (has $key $known) (kindIs "invalid" $value)) }}
+{{- fail (printf "%s.%s is not a field of the quorum; expected one of %s" $.path $key (join ", " $known)) }}
+{{- end }}
+{{- include "dmq-kafka.checkFields" (dict "fields" $.fields "path" (printf "%s.%s" $.path $key) "value" $value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $fields := .Files.Get "data/quorum-fields.yaml" | fromYaml }}
+{{- include "dmq-kafka.checkFields" (dict "fields" $fields "path" "quorum" "value" .Values.quorum) }}
+
+{{- if dig "kafka" "superUsers" false .Values.quorum }}
+{{- fail "quorum.kafka.superUsers is set by the chart; grant other users ACLs instead" }}
+{{- end }}
+
+{{- if dig "config" "kafka.listener-name" false .Values.quorum }}
+{{- fail "quorum.config: kafka.listener-name is set by the chart" }}
+{{- end }}
+
+{{- with .Values.external }}
+{{- if and .enabled (eq .type "LoadBalancer") (not (contains "{id}" .host)) }}
+{{- fail "external.host must contain {id} with LoadBalancer, such as kafka-{id}.example.com" }}
+{{- end }}
+{{- end }}
+
+{{- if gt (include "dmq-kafka.name" . | len) 35 }}
+{{- fail "the name must have at most 35 characters; set fullnameOverride" }}
+{{- end }}
+
+{{- $limit := ((.Values.resources).limits).memory }}
+{{- if and .Values.heap (kindIs "string" $limit) }}
+{{- $heap := trimSuffix "i" .Values.heap | upper | printf "%si" }}
+{{- if ge (include "dmq-kafka.bytes" $heap | int64) (include "dmq-kafka.bytes" $limit | int64) }}
+{{- fail (printf "heap must be below resources.limits.memory, which is %s" $limit) }}
+{{- end }}
+{{- end }}
+
+{{- if and ((.Values.metrics).podMonitor).enabled (not .Values.metrics.enabled) }}
+{{- fail "metrics.podMonitor.enabled requires metrics.enabled" }}
+{{- end }}
+
+{{- range $map, $owned := dict
+  "podLabels" "^(app.kubernetes.io/(name|instance)$|dmq.io/)"
+  "podAnnotations" "^(checksum/config$|kubectl.kubernetes.io/default-container$|dmq.io/)"
+  "quorumAnnotations" "^dmq.io/(kafka-|cluster-configs)" }}
+{{- range keys (get $.Values $map | default dict) }}
+{{- if regexMatch $owned . }}
+{{- fail (printf "%s: %s is reserved for the chart" $map .) }}
+{{- end }}
+{{- end }}
+{{- end }}
