@@ -82,7 +82,7 @@ pub(super) fn check(kafka: &Release) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Translates the chart's PodMonitor as the Prometheus Operator would, except that the pods are
+/// Translates the chart's `PodMonitor` as the Prometheus Operator would, except that the pods are
 /// reached through the API server.
 fn config(ns: &str, proxy: u16) -> anyhow::Result<Value> {
     let monitor: Value = serde_yaml::from_str(&helm(&[

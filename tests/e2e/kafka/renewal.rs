@@ -32,7 +32,7 @@ pub(super) fn check(kafka: &mut Release) -> anyhow::Result<()> {
     expect_in_two_days(kafka, "certificate has expired")?;
 
     store_certificate(&kafka.shell, ns, "tls.key")?;
-    kafka.wait_condition(CONDITION, "False", "must be replaced")?;
+    kafka.wait_condition(CONDITION, "False", "get the new one")?;
     kafka.plugin("wait")?;
     expect_in_two_days(kafka, "Verification: OK")?;
     kafka.run(&["load-progress"]).map(drop)

@@ -46,6 +46,10 @@ pub(super) async fn run(kubectl: &Kubectl, name: &str, max_wait: Duration) -> an
                     "timed out: {why}{}",
                     details()
                 );
+                let why = match problems(&status).first() {
+                    Some(problem) => format!("{why}\n  {problem}"),
+                    None => why,
+                };
                 if why != shown {
                     print_stderr(&why);
                     shown = why;
@@ -71,7 +75,7 @@ async fn observe(kubectl: &Kubectl, name: &str) -> anyhow::Result<(Rollout, Stat
     ))
 }
 
-/// The StatefulSets come first, because the conditions about brokers can predate their change.
+/// Each StatefulSet comes first, because the conditions about brokers can predate its change.
 fn assess(cluster: &DmqMetadataCluster, sets: &[Value], pods: &[Value]) -> Rollout {
     if let Some(unfinished) = sets.iter().find_map(|it| unfinished_update(it, pods)) {
         return unfinished;

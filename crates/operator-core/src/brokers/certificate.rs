@@ -64,7 +64,7 @@ impl ListenerCertificate {
         let advice = match &self.rejection {
             Some(why) => format!("Secret {source} cannot be used: {why}."),
             None if self.is_renewing(observed) => {
-                "Their pods must be replaced to get the new one.".to_owned()
+                "They get the new one as the operator replaces their pods.".to_owned()
             }
             None => format!("Renew it in Secret {source}."),
         };

@@ -57,7 +57,7 @@ impl KeyStore {
         now: Timestamp,
     ) -> Result<(), String> {
         check_validity(&self.leaf, now)?;
-        let Some(current) = current.filter(|it| now < it.leaf.not_after) else {
+        let Some(current) = current else {
             return Ok(());
         };
         if let Some(host) = hosts
@@ -66,10 +66,21 @@ impl KeyStore {
         {
             return Err(format!("tls.crt no longer covers {host}"));
         }
-        if current.is_trusted(now) && !self.is_trusted(now) {
+        if current.is_trusted() && !self.is_trusted() {
             return Err("tls.crt is not a server certificate signed by a CA in ca.crt".to_owned());
         }
         Ok(())
+    }
+
+    /// Keeps the current CAs if this renewal has none, as after `kubectl create secret tls`, and is
+    /// from one of them.
+    pub(crate) fn inherit_authorities(&mut self, current: Option<&Self>) {
+        if let Some(current) = current.filter(|_| self.authorities.is_empty()) {
+            self.authorities.clone_from(&current.authorities);
+            if !self.is_trusted() {
+                self.authorities.clear();
+            }
+        }
     }
 
     /// Whether a broker that has loaded `other` needs no restart. It does not use the CAs.
@@ -91,12 +102,13 @@ impl KeyStore {
         verify_host(&self.chain[0], host).is_ok()
     }
 
-    fn is_trusted(&self, now: Timestamp) -> bool {
+    fn is_trusted(&self) -> bool {
+        let at = unix_time(self.leaf.not_before);
         let (leaf, intermediates) = (&self.chain[0], &self.chain[1..]);
         self.authorities.is_empty()
             || self.authorities.contains(leaf)
             || store(&self.authorities)
-                .is_ok_and(|roots| verify(leaf, intermediates, &roots, unix_time(now)).is_ok())
+                .is_ok_and(|roots| verify(leaf, intermediates, &roots, at).is_ok())
     }
 }
 

@@ -23,6 +23,7 @@ use crate::brokers::{self, CONDITIONS, ObservedBrokers, Stops, pod};
 use crate::context::Context;
 use crate::error::{Error, ErrorContext as _};
 use crate::key::Key;
+use crate::member_client::MemberClient;
 use crate::observe;
 use crate::report::EventNote;
 use crate::resources::Guarded;
@@ -85,7 +86,8 @@ async fn reconcile(
     let controller = controller
         .as_ref()
         .map(|(client, url)| (client.as_ref(), url.as_str()));
-    update_certificate(context, cluster, &mut observed).await?;
+    // A failure here must not leave the budget stale, so it is returned afterwards.
+    let certificate_result = update_certificate(context, cluster, &mut observed).await;
     (context.quorums).if_known(&key, |it| observed.configs = it.cluster_configs.clone());
     let budget =
         observe::brokers::complete(&context.client, cluster, controller, &mut observed).await?;
@@ -95,9 +97,23 @@ async fn reconcile(
     actor.set_budget(wanted, budget).await?;
     actor.prepare_starts(&observed).await?;
     actor.label_pods(&observed).await?;
+    certificate_result?;
     if cluster.spec.suspend || cluster.is_plan_only() {
         return Ok(());
     }
+    update(context, cluster, controller, &observed, &stops).await
+}
+
+/// Replaces the next outdated pod, and changes the configs that are due.
+async fn update(
+    context: &Context,
+    cluster: &DmqMetadataCluster,
+    controller: Option<(&MemberClient, &str)>,
+    observed: &ObservedBrokers,
+    stops: &Stops<'_>,
+) -> Result<(), Error> {
+    let key = Key::of(cluster);
+    let actor = BrokerActor::new(&context.client, cluster);
     let is_settled =
         observed.outdated.is_empty() && !observed.is_revision_pending && stops.obstacle.is_none();
     let has_certificate =
@@ -105,7 +121,7 @@ async fn reconcile(
     let mut has_replaced = false;
     // Until all pods have the label, the decision overlooks some of them.
     if let Some(next) = stops
-        .next_replacement(&observed)
+        .next_replacement(observed)
         .filter(|_| observed.unlabelled.is_empty() && has_certificate)
         && let Some(name) = actor.replace(&next).await?
     {
@@ -144,18 +160,19 @@ async fn update_certificate(
     let key = Key::of(cluster);
     let mut cached = None;
     (context.quorums).if_known(&key, |it| cached.clone_from(&it.broker_certificate));
-    let cached = cached.filter(|(it, read_at)| {
-        it.source == source && it.copy.is_some() && read_at.elapsed() < CERTIFICATE_INTERVAL
-    });
-    if let Some((certificate, _)) = cached {
-        observed.set_certificate(certificate);
-        return Ok(());
+    if let Some((last, read_at)) = cached.filter(|it| it.0.source == source) {
+        let is_fresh = last.copy.is_some() && read_at.elapsed() < CERTIFICATE_INTERVAL;
+        // This also stands if the Secrets cannot be read.
+        observed.set_certificate(last);
+        if is_fresh {
+            return Ok(());
+        }
     }
     let actor = BrokerActor::new(&context.client, cluster);
     let certificate = actor.copy_certificate(source, observed).await?;
     observed.set_certificate(certificate.clone());
     (context.quorums).if_known(&key, |it| {
-        it.broker_certificate = Some((certificate, Instant::now()))
+        it.broker_certificate = Some((certificate, Instant::now()));
     });
     Ok(())
 }

@@ -76,7 +76,8 @@ impl BrokerActor<'_> {
                 .is_some_and(|it| it != source),
         };
         let update = async {
-            let store = KeyStore::parse(&given.ok_or("it does not exist")?)?;
+            let mut store = KeyStore::parse(&given.ok_or("it does not exist")?)?;
+            store.inherit_authorities(current.as_ref());
             let mut next = state.clone();
             if current.as_ref() == Some(&store) && !state.is_from_other_source {
                 return Ok(next);

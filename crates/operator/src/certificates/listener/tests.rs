@@ -48,11 +48,14 @@ fn renewal_is_rejected_if_it_is_worse_than_the_current_certificate() {
         let result = next.check_replaces(Some(&current), &HOSTS, day(60));
         assert_eq!(result.is_ok(), expected.is_empty(), "{result:?}");
         assert!(result.err().unwrap_or_default().contains(expected));
-        // Any valid certificate is better than an expired one.
-        assert_eq!(
-            next.check_replaces(Some(&current), &HOSTS, day(91)).is_ok(),
-            on > 0
-        );
+        // A rejection must not disappear when the current certificate expires.
+        let later = next.check_replaces(Some(&current), &HOSTS, day(91));
+        assert_eq!(later.is_ok(), expected.is_empty() || on == 61);
+    }
+    for (signer, kept) in [(&ca, &*ca.certificate), (&other, "")] {
+        let mut next = store(issued(signer, HOSTS[0], 60), "");
+        next.inherit_authorities(Some(&current));
+        assert_eq!(next.files()["ca.crt"], kept);
     }
 }
 
@@ -92,7 +95,7 @@ fn self_signed_pair_with_bom_and_crlf_is_copied_clean() {
     let [certificate, key] =
         [&pair.certificate, &pair.key].map(|it| format!("\u{feff}{}", it.replace('\n', "\r\n")));
     let store = parse(&certificate, &key, &certificate).unwrap();
-    assert!(store.is_trusted(day(1)));
+    assert!(store.is_trusted());
     let files = store.files();
     assert_eq!(
         [&files["tls.crt"], &files["tls.key"]],
