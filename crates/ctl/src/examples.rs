@@ -211,6 +211,8 @@ logs meta --follow
 logs meta --ordinal 1 --previous
 # Restart the pods one at a time
 restart meta
+# Wait until an update has reached the quorum and all Kafka brokers
+wait meta --max-wait 1h
 # Make the pod meta-2 the controller
 promote 2 --quorum meta
 # Show what the brokers' copies of the metadata have, without changing anything
