@@ -236,3 +236,10 @@ impl Release {
         self.wait_condition("BrokersSafeToStop", "True", "")
     }
 }
+
+impl Drop for Release {
+    /// Frees the node ports for the next test, which does not wait until the namespace is gone.
+    fn drop(&mut self) {
+        let _ = kubectl(&["delete", "services", "--all", "-n", self.quorum.namespace()]);
+    }
+}
