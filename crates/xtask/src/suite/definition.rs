@@ -78,6 +78,7 @@ impl Need {
             Self::Release(release) => test.contains(&format!("release_{}", release.number)),
             Self::Kind => test.starts_with("demo::kind"),
             Self::KafkaImage => test.starts_with("kafka::"),
+            Self::Prometheus => test.starts_with("kafka::upgrade"),
             _ => true,
         }
     }

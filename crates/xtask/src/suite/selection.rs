@@ -158,6 +158,7 @@ mod tests {
         };
         assert_eq!(extras("scale::test"), []);
         assert_eq!(extras("kafka::rebuild::test"), [Need::KafkaImage]);
+        assert!(extras("kafka::upgrade::test").contains(&Need::Prometheus));
         let latest = [Need::Release(Release::NEWEST), Need::LatestReleaseImages];
         assert_eq!(extras("upgrade::test"), latest);
         assert!(extras("upgrade::first_release").contains(&Need::Release(Release::FIRST)));
