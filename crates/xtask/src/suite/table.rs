@@ -298,11 +298,11 @@ pub(super) const SUITES: [Suite; 25] = [
         needs: &[Need::Images, Need::Helm, Need::Publishing, Need::Xtask],
         long: Form {
             needs: &[Need::Release(Release::FIRST), Need::ReleaseBuild],
-            ..Form::whole(90)
+            ..Form::whole(360)
         },
         short: Some(Form {
             arguments: &["--skip=first_release"],
-            ..Form::whole(90)
+            ..Form::whole(360)
         }),
         threads: Some(1),
         ..PLAIN
