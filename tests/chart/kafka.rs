@@ -137,6 +137,10 @@ fn unsafe_or_unknown_value_is_rejected_with_its_name() {
             json!({"properties": {"min.insync.replicas": "1"}}),
             "can lose records",
         ),
+        (
+            json!({"properties": {"min.insync.replicas": 3, "default.replication.factor": 4}}),
+            "configs set topics TOPIC min.insync.replicas=3 -q kafka-meta",
+        ),
         (json!({"properties": {"a": "b\nnode.id=1"}}), "properties/a"),
         (json!({"external": {"host": "$(id)"}}), "external/host"),
         (
@@ -154,7 +158,7 @@ fn unsafe_or_unknown_value_is_rejected_with_its_name() {
 fn every_property_of_the_controller_reaches_the_quorum_or_is_rejected() {
     let specs = ConfigSpec::controller_configs().map(|it| (it.name, it.default));
     let shared = [
-        ("min.insync.replicas", "3"),
+        ("min.insync.replicas", "2"),
         ("unclean.leader.election.enable", "true"),
     ];
     let mut properties: BTreeMap<_, _> = specs.chain(shared).collect();
