@@ -41,8 +41,8 @@ priorityClassName: ""
 # An existing ServiceAccount.
 serviceAccountName: ""
 automountServiceAccountToken: false
-# Each field replaces a default, and null removes one. The defaults meet the `restricted` Pod
-# Security Standard, with user, group and fsGroup 1000.
+# Each field replaces a default, and null removes one, except in a parent chart's values.yaml with
+# Helm 4. The defaults meet the `restricted` Pod Security Standard, with user, group and fsGroup 1000.
 podSecurityContext: {}
 containerSecurityContext: {}
 # Omits those three IDs, for platforms that assign their own.

@@ -133,14 +133,6 @@ fn unsafe_or_unknown_value_is_rejected_with_its_name() {
             json!({"properties": {"node.id": 1}}),
             "node.id is set by the chart",
         ),
-        (
-            json!({"properties": {"min.insync.replicas": "1"}}),
-            "can lose records",
-        ),
-        (
-            json!({"properties": {"min.insync.replicas": 3, "default.replication.factor": 4}}),
-            "configs set topics TOPIC min.insync.replicas=3 -q kafka-meta",
-        ),
         (json!({"properties": {"a": "b\nnode.id=1"}}), "properties/a"),
         (json!({"external": {"host": "$(id)"}}), "external/host"),
         (
@@ -155,9 +147,43 @@ fn unsafe_or_unknown_value_is_rejected_with_its_name() {
 
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
+fn properties_that_would_stop_writes_or_brokers_are_rejected() {
+    let with_tls = |properties| json!({"tls": {"secretName": "tls"}, "properties": properties});
+    let command = "configs set topics TOPIC min.insync.replicas=3 -q kafka-meta";
+    for (key, value, expected) in [
+        ("min.insync.replicas", "1", "can lose records"),
+        ("min.insync.replicas", "3", command),
+        ("default.replication.factor", "2", "at least 3"),
+        ("default.replication.factor", "4", "must not exceed"),
+        ("offsets.topic.replication.factor", "1", "at least 3"),
+        ("transaction.state.log.min.isr", "3", "must be below"),
+        (
+            "share.coordinator.state.topic.min.isr",
+            "3",
+            "must be below",
+        ),
+        ("broker.session.timeout.ms", "3000", "at least twice"),
+        ("ssl.truststore.location", "/etc/kafka/tls/a.jks", "mount"),
+    ] {
+        let error = rendered(&with_tls(json!({key: value}))).unwrap_err();
+        assert!(error.contains(key) && error.contains(expected), "{error}");
+    }
+    let safe = json!({
+        "default.replication.factor": 3, "transaction.state.log.min.isr": " 2",
+        "broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500,
+        "ssl.truststore.location": "/etc/kafka/tls/ca.crt",
+    });
+    rendered(&with_tls(safe)).unwrap();
+    // Without TLS, nothing restarts the brokers unattended, and 0.4.0 accepted this.
+    rendered(&json!({"properties": {"offsets.topic.replication.factor": 1}})).unwrap();
+}
+
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
 fn every_property_of_the_controller_reaches_the_quorum_or_is_rejected() {
     let specs = ConfigSpec::controller_configs().map(|it| (it.name, it.default));
     let shared = [
+        ("default.replication.factor", "3"),
         ("min.insync.replicas", "2"),
         ("unclean.leader.election.enable", "true"),
     ];

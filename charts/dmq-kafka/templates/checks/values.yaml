@@ -9,15 +9,6 @@
 {{- if and $value (not $isStandard) (hasKey $properties.rejected $key) }}
 {{- fail (printf "properties: %s would have no effect on the controller; %s" $key (get $properties.rejected $key)) }}
 {{- end }}
-{{- /* A template cannot see the topics, and even Kafka's own have only three replicas. */}}
-{{- if and (eq $key "min.insync.replicas") (not (kindIs "invalid" $value)) }}
-{{- if lt (int $value) 2 }}
-{{- fail "properties: a min.insync.replicas below 2 can lose records; set it on a topic instead" }}
-{{- else if gt (int $value) 2 }}
-{{- $command := printf "kubectl dmq configs set topics TOPIC min.insync.replicas=%d -q %s-meta -n %s" (int $value) (include "dmq-kafka.name" $) $.Release.Namespace }}
-{{- fail (printf "properties: a min.insync.replicas above 2 stops writes to topics with three replicas whenever a broker restarts; set it on a topic that has more, with `%s`" $command) }}
-{{- end }}
-{{- end }}
 {{- end }}
 
 {{- /* Kubernetes would drop an unknown field, and Helm would at most warn. */}}
