@@ -12,8 +12,9 @@ use kube::ResourceExt as _;
 use super::conditions::{Verdict, healthy};
 
 const MIN_ISR: &str = "min.insync.replicas";
-/// A Kafka cluster starts with this, and cannot be without a value.
-const INITIAL_MIN_ISR: &str = "2";
+/// The chart's cluster starts with these. Without a value, even briefly, topics would get Kafka's
+/// default of 1.
+const INITIAL: [(&str, &str); 2] = [(MIN_ISR, "2"), ("default.replication.factor", "3")];
 const TIERED_STORAGE: &str = "remote.log.storage.system.enable";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -103,8 +104,8 @@ impl<'a> DesiredConfigs<'a> {
         let mut values = self.values.clone();
         let mut delete = Vec::new();
         for &name in &self.removed {
-            if name == MIN_ISR {
-                values.insert(name, INITIAL_MIN_ISR);
+            if let Some((_, initial)) = INITIAL.iter().find(|it| it.0 == name) {
+                values.insert(name, initial);
             } else if stored(name).is_some() {
                 delete.push(name.to_owned());
             }

@@ -50,6 +50,13 @@ fn removed_config_is_reset_and_unmanaged_ones_are_kept() {
 }
 
 #[test]
+fn removed_replication_factor_is_never_unset() {
+    let (request, _) = changes("", "default.replication.factor", true);
+    let set = json!({"default.replication.factor": "3"});
+    assert_eq!(request, json!({"set": set, "delete": []}));
+}
+
+#[test]
 fn higher_minimum_isr_and_tiered_storage_wait_for_all_brokers() {
     for (name, value) in [
         ("min.insync.replicas", "4"),
