@@ -42,6 +42,8 @@ pub const BROKER_PODS_HEALTHY: &str = "BrokerPodsHealthy";
 /// Any one broker may be evicted. Present only while pods have the label
 /// [`SAFE_STOP`](crate::names::label::SAFE_STOP).
 pub const BROKERS_SAFE_TO_STOP: &str = "BrokersSafeToStop";
+/// The reason of [`BROKERS_SAFE_TO_STOP`] while a broker is down, sick, behind or needed.
+pub const STOP_UNSAFE: &str = "StopUnsafe";
 /// The operator has no broker's pod to replace. Present together with [`BROKERS_SAFE_TO_STOP`].
 pub const BROKERS_UP_TO_DATE: &str = "BrokersUpToDate";
 /// The brokers have the certificate in

@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
 use dmq_crd::condition::{
-    BROKER_CERTIFICATE_VALID, BROKERS_UP_TO_DATE, CLUSTER_CONFIGS_APPLIED, READY,
+    BROKER_CERTIFICATE_VALID, BROKERS_SAFE_TO_STOP, BROKERS_UP_TO_DATE, CLUSTER_CONFIGS_APPLIED,
+    READY, STOP_UNSAFE,
 };
 use dmq_crd::names::{annotation, label};
 use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterStatus as Status, Reason};
@@ -105,7 +106,9 @@ fn assess(cluster: &DmqMetadataCluster, sets: &[Value], pods: &[Value]) -> Rollo
     ];
     let unmet = (required.into_iter().filter_map(condition))
         .find(|it| it.status != "True" && it.reason != Reason::CertificateExpiring.as_str());
-    match unmet {
+    // A pod stays Ready when its broker is fenced, is quarantined or falls behind.
+    let unsettled = condition(BROKERS_SAFE_TO_STOP).filter(|it| it.reason == STOP_UNSAFE);
+    match unmet.or(unsettled) {
         None => Rollout::Complete,
         Some(it) if it.type_ == CLUSTER_CONFIGS_APPLIED && it.status == "False" => {
             Rollout::Failed("a property has not taken effect".to_owned())
@@ -167,7 +170,14 @@ mod tests {
 
     /// Assesses a finished update with some values replaced. A crashed pod has been rolled back.
     fn assessed(changes: &[(&str, Value)]) -> Rollout {
-        let conditions = [READY, BROKER_CERTIFICATE_VALID, CLUSTER_CONFIGS_APPLIED].map(|type_| {
+        let types = [
+            READY,
+            BROKER_CERTIFICATE_VALID,
+            CLUSTER_CONFIGS_APPLIED,
+            BROKERS_UP_TO_DATE,
+            BROKERS_SAFE_TO_STOP,
+        ];
+        let conditions = types.map(|type_| {
             json!({
                 "type": type_, "status": "True", "reason": "", "message": "", "observedGeneration": 2,
                 "lastTransitionTime": "2026-01-01T00:00:00Z",
@@ -208,6 +218,9 @@ mod tests {
             ("/quorum/metadata/generation", json!(3)),
             ("/quorum/status/conditions/2/status", json!("Unknown")),
             ("/quorum/status/conditions/2/type", json!("Other")),
+            ("/quorum/status/conditions/0/status", json!("False")),
+            ("/quorum/status/conditions/3/status", json!("False")),
+            ("/quorum/status/conditions/4/reason", json!("StopUnsafe")),
             invalid.clone(),
         ] {
             let path = change.0;

@@ -3,7 +3,7 @@
 use dmq_api::rest::plans::BrokerLoad;
 use dmq_crd::condition::{
     BROKER_CERTIFICATE_VALID, BROKER_PODS_HEALTHY, BROKERS_SAFE_TO_STOP, BROKERS_UP_TO_DATE,
-    CLUSTER_CONFIGS_APPLIED,
+    CLUSTER_CONFIGS_APPLIED, STOP_UNSAFE,
 };
 use dmq_crd::{DmqMetadataCluster, Reason};
 use k8s_openapi::api::core::v1::Pod;
@@ -109,7 +109,7 @@ fn safe_to_stop(observed: &ObservedBrokers, stops: &Stops<'_>) -> Verdict {
         }
         (None, Some(obstacle)) => (
             "False",
-            Reason::from("StopUnsafe"),
+            Reason::from(STOP_UNSAFE),
             format!("Evictions wait, because {obstacle}."),
         ),
         (None, None) => healthy("Any one broker may stop."),
