@@ -21,7 +21,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Instant;
 
-use dmq_detector::crashes::CrashDetector;
+use dmq_controller::crashes::CrashDetector;
 use dmq_kafka::MetadataLog;
 use dmq_kafka::auth::Policy;
 use dmq_kafka::quota::Usage;

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use dmq_api::peer::{HealthRequest, MemberDetails};
 use dmq_api::rest::health::{ExplainedEvents, QuorumHealth, QuorumStatus};
 use dmq_api::rest::quorum::DiskResponse;
-pub use dmq_detector::stalls::{Evidence, Finding, Obstacle};
+pub use dmq_controller::stalls::{Evidence, Finding, Obstacle};
 use dmq_metadata::{Brokers, LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
 use dmq_settings::quorum::{MemberState, disk_percent_used};

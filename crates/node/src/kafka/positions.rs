@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use dmq_detector::stalls::Contacts;
+use dmq_controller::stalls::Contacts;
 use dmq_metadata::kafka::{HOLDS_MAX, Hold, HoldCause};
 use dmq_metadata::{BrokerId, DirectoryId};
 use dmq_raft::Term;

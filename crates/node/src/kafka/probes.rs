@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use dmq_detector::crashes::{ConnectionId, Probe, ProbeOutcome};
+use dmq_controller::crashes::{ConnectionId, Probe, ProbeOutcome};
 use dmq_metadata::{BrokerEpoch, BrokerId, BrokerSession, Image};
 use dmq_replica::DriverInput;
 use dmq_runtime::health::BrokerAddress;

@@ -5,7 +5,7 @@
 
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_api::rest::quarantine::{BrokerQuarantine, QuarantineStage};
-use dmq_detector::stalls::{Evidence, Finding, Obstacle};
+use dmq_controller::stalls::{Evidence, Finding, Obstacle};
 use dmq_metadata::quarantine::{self, Origin, Quarantine, Stage};
 use dmq_metadata::{BrokerId, Image};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dmq_api::rest::broker_health::{BrokerHealth, FindingKind};
 use dmq_api::rest::quarantine::QuarantineStage;
-use dmq_detector::stalls::{Evidence, Finding, Obstacle};
+use dmq_controller::stalls::{Evidence, Finding, Obstacle};
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{
     AlterConfigs, BrokerId, Command, ConfigAction, ConfigEdit, ConfigResource, FeatureLevel, Scope,

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use dmq_detector::stalls::Mode;
+use dmq_controller::stalls::Mode;
 use dmq_kafka::auth::Policy;
 use dmq_kafka::principal_mapper::PrincipalMapper;
 use dmq_kafka::sasl::Mechanism;

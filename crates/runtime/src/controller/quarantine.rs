@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use dmq_detector::stalls::{Contacts, Finding, Mode, Observations, StallDetector, TICK, Timeouts};
+use dmq_controller::stalls::{
+    Contacts, Finding, Mode, Observations, StallDetector, TICK, Timeouts,
+};
 use dmq_metadata::{Command, Term};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use dmq_detector::stalls::{Mark, Question, Reading};
+use dmq_controller::stalls::{Mark, Question, Reading};
 use dmq_kafka::client::advice::grant_on_topics;
 use dmq_kafka::client::log_ends::Inquiry;
 use dmq_metadata::kafka::AclOperation;

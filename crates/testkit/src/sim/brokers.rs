@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use dmq_detector::stalls::{Mark, Question, Reading};
+use dmq_controller::stalls::{Mark, Question, Reading};
 use dmq_ids::{DirectoryId, LogIndex, Rng};
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration};
 use dmq_metadata::quarantine::awaits_replica;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use dmq_detector::stalls::{
+use dmq_controller::stalls::{
     Contacts, Finding, Mode, Observations, Question, Reading, StallDetector, TICK, Timeouts,
 };
 use dmq_ids::{Rng, Term};

@@ -1,6 +1,6 @@
 //! Tests of the `kafka.*` keys.
 
-use dmq_detector::stalls::Mode;
+use dmq_controller::stalls::Mode;
 use dmq_metadata::{ClusterId, Image};
 
 use crate::config::{Config, Sources, ignored_variables, load};

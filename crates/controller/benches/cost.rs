@@ -1,5 +1,5 @@
 //! Measures the time that the stall detector's decisions take, without the requests to the brokers.
-//! Run with `cargo bench -p dmq-detector --bench cost -- [partitions] [brokers]`.
+//! Run with `cargo bench -p dmq-controller --bench cost -- [partitions] [brokers]`.
 //! It leaves out applying a quarantine and the crash probes. The steps run back to back, so the
 //! CPU's caches are warmer than in a node.
 #![allow(clippy::print_stdout, reason = "benchmarks print their results")]
@@ -10,7 +10,7 @@
 
 use std::time::{Duration, Instant};
 
-use dmq_detector::stalls::{
+use dmq_controller::stalls::{
     Contacts, Mark, Mode, Observations, Question, Reading, StallDetector, TICK, Timeouts,
 };
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
