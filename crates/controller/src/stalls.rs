@@ -287,7 +287,7 @@ impl StallDetector {
         } else if seen.age(finding.since) < ISR_LAG_MAX && self.probation.is_throttled(seen, broker)
         {
             Some(Obstacle::Throttled)
-        } else if image.feature_level() < FeatureLevel::LONGEST_LOG {
+        } else if image.feature_level() < FeatureLevel::QUARANTINES {
             Some(Obstacle::FeatureLevel)
         } else {
             (seen.mode != Mode::Act).then_some(Obstacle::ReportOnly)

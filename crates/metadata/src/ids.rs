@@ -131,6 +131,14 @@ impl FeatureLevel {
     pub const STORED_HOLDS: Self = Self(7);
     /// The level that compares the replicas' logs before an unclean election.
     pub const LONGEST_LOG: Self = Self(8);
+    /// The level that stores move jobs, and records the configs that they change.
+    pub const MOVE_JOBS: Self = Self(8);
+    /// The level that adds quarantines and demotions.
+    pub const QUARANTINES: Self = Self(8);
+    /// The level that records which directories were served, and what a rebuild has abandoned.
+    pub const LINEAGE: Self = Self(8);
+    /// The level that checks a tiered topic's local retention against the one that it inherits.
+    pub const INHERITED_RETENTION: Self = Self(8);
 }
 
 impl LogTime {

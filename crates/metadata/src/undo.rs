@@ -108,7 +108,7 @@ impl Undo {
 }
 
 pub(crate) fn has_records(image: &Image) -> bool {
-    image.feature_level() >= FeatureLevel::LONGEST_LOG
+    image.feature_level() >= FeatureLevel::MOVE_JOBS
 }
 
 /// Sets a config, or deletes it if there is no value.

@@ -24,7 +24,7 @@ impl Body for UpdateKafkaHolds {
         if self.served.is_empty() {
             FeatureLevel::ZERO
         } else {
-            FeatureLevel::LONGEST_LOG
+            FeatureLevel::LINEAGE
         }
     }
 
@@ -166,7 +166,7 @@ mod tests {
         let mut upgraded = Cluster::at_level(FeatureLevel::STORED_HOLDS);
         upgraded.expect(enable());
         upgraded.expect_rejection(serve(1..2), RejectionCode::UnsupportedVersion, "command");
-        upgraded.expect(Command::SetFeatureLevel(FeatureLevel::LONGEST_LOG));
+        upgraded.expect(Command::SetFeatureLevel(FeatureLevel::LINEAGE));
         upgraded.expect(serve(1..2));
         assert!(!is_new(&upgraded, 5_000));
     }

@@ -23,7 +23,7 @@ pub struct OverrideConfigs {
 
 impl Body for OverrideConfigs {
     fn since(&self) -> FeatureLevel {
-        FeatureLevel::LONGEST_LOG
+        FeatureLevel::MOVE_JOBS
     }
 
     fn check(&self) -> Result<(), Rejection> {

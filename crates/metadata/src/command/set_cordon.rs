@@ -70,7 +70,7 @@ impl Body for DemoteBroker {
 impl Command {
     /// Returns the command that demotes a broker, or a cordon if the level has no demotions.
     pub fn demote(image: &Image, broker_id: BrokerId) -> Self {
-        if image.feature_level() >= FeatureLevel::LONGEST_LOG {
+        if image.feature_level() >= FeatureLevel::QUARANTINES {
             return Self::DemoteBroker(DemoteBroker { broker_id });
         }
         Self::SetCordon(SetCordon {

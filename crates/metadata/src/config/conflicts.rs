@@ -76,7 +76,7 @@ pub(crate) fn check_tiered(
         for (lag, (local, total)) in COPY_LAGS.into_iter().zip(RETENTIONS) {
             conflicts.extend(copy_lag(lag, local, total, &effective));
             conflicts.extend(disabled_copy(local, total, &effective));
-            if image.feature_level() >= FeatureLevel::LONGEST_LOG {
+            if image.feature_level() >= FeatureLevel::INHERITED_RETENTION {
                 conflicts.extend(inherited_retention(local, total, new));
             }
         }

@@ -263,7 +263,7 @@ fn tiered_topic_follows_kafkas_rules_on_create_and_alter() {
 
 #[test]
 fn disabled_copy_needs_the_local_retentions_on_the_topic_from_level_8() {
-    let raise = || Command::SetFeatureLevel(FeatureLevel::LONGEST_LOG);
+    let raise = || Command::SetFeatureLevel(FeatureLevel::INHERITED_RETENTION);
     let no_copy = ("remote.log.copy.disable", "true");
     let (ms, bytes) = (
         ("local.retention.ms", "-2"),

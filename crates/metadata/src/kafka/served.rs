@@ -33,7 +33,7 @@ pub(super) fn parse(value: &str) -> Option<Arc<[DirectoryId]>> {
 
 /// Returns the change that starts the list. It has the ID that clients without a directory send.
 pub(crate) fn start(image: &Image) -> Option<Change> {
-    (image.feature_level() >= FeatureLevel::LONGEST_LOG)
+    (image.feature_level() >= FeatureLevel::LINEAGE)
         .then(|| put(&BTreeSet::from([DirectoryId::from_u128(0)])))
 }
 

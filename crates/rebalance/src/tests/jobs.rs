@@ -124,7 +124,7 @@ impl Controller {
     }
 
     fn is_durable(&self) -> bool {
-        self.image.feature_level() >= FeatureLevel::LONGEST_LOG
+        self.image.feature_level() >= FeatureLevel::MOVE_JOBS
     }
 
     fn observed(&self) -> Observed<'_> {

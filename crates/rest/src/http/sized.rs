@@ -96,8 +96,8 @@ async fn require_controller(State(app): State<App>, request: Request, next: Next
 fn has_jobs_in_memory(app: &App) -> bool {
     let (view, controller) = (app.handle.view(), app.handle.status().leader_node());
     let registration = controller.and_then(|node| ControllerRegistration::of(&view.image, node));
-    view.image.feature_level() < FeatureLevel::LONGEST_LOG
-        && registration.is_some_and(|it| it.level_max >= FeatureLevel::LONGEST_LOG)
+    view.image.feature_level() < FeatureLevel::MOVE_JOBS
+        && registration.is_some_and(|it| it.level_max >= FeatureLevel::MOVE_JOBS)
 }
 
 /// This node responds if the controller does not: with what it knows, or with the controller's URL.

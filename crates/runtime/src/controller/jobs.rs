@@ -79,7 +79,7 @@ impl JobRunner {
 
     /// Whether the jobs are in the log, and so survive a failover.
     pub fn is_durable(&self, image: &Image) -> bool {
-        image.feature_level() >= FeatureLevel::LONGEST_LOG && self.memory().jobs.is_none()
+        image.feature_level() >= FeatureLevel::MOVE_JOBS && self.memory().jobs.is_none()
     }
 
     /// Returns what a job waits for, or the error after which it waits to retry.

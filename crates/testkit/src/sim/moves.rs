@@ -123,7 +123,7 @@ impl World {
         let (status, runner) = (process.driver.status(), &mut process.runner);
         let (image, rng) = (&process.view.image, &mut self.moves.rng);
         let is_ready = status.is_leader() && process.view.last.term == status.term;
-        if !is_ready || image.feature_level() < FeatureLevel::LONGEST_LOG {
+        if !is_ready || image.feature_level() < FeatureLevel::MOVE_JOBS {
             runner.writes.clear();
             return;
         }

@@ -78,7 +78,7 @@ impl Builder {
         let ends: Vec<u64> = lineage.abandoned.iter().map(|it| it.1).collect();
         let lost = lost_offsets::of_rebuild(end, backup, ancestors, &ends);
         self.image.update(lost.as_slice())?;
-        if self.level() >= FeatureLevel::LONGEST_LOG {
+        if self.level() >= FeatureLevel::LINEAGE {
             self.image
                 .update(lost_offsets::abandon(end, &ends).as_slice())?;
             self.record_minimums(backup, past)?;

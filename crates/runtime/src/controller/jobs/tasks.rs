@@ -248,7 +248,7 @@ impl JobRunner {
     /// The caller holds the planner.
     pub(super) async fn replicate(&self) {
         let level = self.handle.view().image.feature_level();
-        if level < FeatureLevel::LONGEST_LOG || self.memory().jobs.is_none() {
+        if level < FeatureLevel::MOVE_JOBS || self.memory().jobs.is_none() {
             return;
         }
         let (_turn, budget) = (self.turn.lock().await, self.handle.status().state_budget);
