@@ -21,12 +21,12 @@ use std::time::Duration;
 use dmq_replica::{DriverInput, ExitReason};
 use dmq_rest::{Forwarding, Java, Rest};
 use dmq_runtime::accounts::{Accounts, PlainUsers};
+use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::config::{Config, Sources};
 use dmq_runtime::controller::quarantine::QuarantineRunner;
 use dmq_runtime::controller::{broker_configs, longest_log};
 use dmq_runtime::exit::{Exit, Failure};
 use dmq_runtime::queue::Sender;
-use dmq_runtime::sizes::Sizes;
 use dmq_runtime::status::PublishedStatus;
 use dmq_runtime::threads::ExitCause;
 use tokio::runtime;
@@ -91,13 +91,13 @@ pub async fn serve(
         options.bootstrap = true;
     }
     let ports = ports.listen()?;
-    let brokers = config
+    let kafka_runtime = config
         .kafka
         .as_ref()
         .map(|_| runtimes::for_kafka())
         .transpose()?;
     let mut components = Components::start(&config, recovered)?;
-    let sizes = Sizes::new(config.sizes(), &components.handle);
+    let brokers = BrokerClient::new(config.brokers(), &components.handle);
     let servers = Servers::start(
         &config,
         Users {
@@ -105,20 +105,20 @@ pub async fn serve(
             plain: plain_users,
             java,
         },
-        sizes.clone(),
+        brokers.clone(),
         ports,
         &components,
         &clients,
-        brokers.as_ref(),
+        kafka_runtime.as_ref(),
     );
     let mut background = components.background(&config, sources, &options);
     // On the client runtime, so that large responses cannot delay peers or broker heartbeats.
-    background.push(clients.spawn(longest_log::run(components.handle.clone(), sizes.clone())));
-    let quarantines = components.quarantine_runner(&config, &sizes);
+    background.push(clients.spawn(longest_log::run(components.handle.clone(), brokers.clone())));
+    let quarantines = components.quarantine_runner(&config, &brokers);
     background.extend(quarantines.map(|runner| clients.spawn(runner.run())));
-    background.push(clients.spawn(sizes.run(components.handle.clone())));
+    background.push(clients.spawn(brokers.run(components.handle.clone())));
     background.push(clients.spawn(servers.rest.job_runner().run()));
-    background.push(components.watch_stalls(brokers, clients));
+    background.push(components.watch_stalls(kafka_runtime, clients));
     tracing::info!(
         node = config.node_id.0,
         rest = config.server.advertised_url,
@@ -185,11 +185,15 @@ async fn notify_when_drained(
 }
 
 impl Components {
-    fn quarantine_runner(&self, config: &Config, sizes: &Sizes) -> Option<QuarantineRunner> {
+    fn quarantine_runner(
+        &self,
+        config: &Config,
+        brokers: &BrokerClient,
+    ) -> Option<QuarantineRunner> {
         Some(QuarantineRunner {
             handle: self.handle.clone(),
             health: Arc::clone(&self.health),
-            sizes: sizes.clone(),
+            brokers: brokers.clone(),
             mode: config.kafka.as_ref()?.quarantine,
             session_timeout: config.broker_session_timeout,
             contacts: self.kafka.clone()?.contacts(),

@@ -28,6 +28,7 @@ use std::time::Duration;
 
 use dmq_kafka::auth::Policy;
 use dmq_runtime::accounts::{Accounts, RateLimit};
+use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::config::Reloads;
 use dmq_runtime::controller::jobs::JobRunner;
 use dmq_runtime::controller::quota::Quotas;
@@ -36,7 +37,6 @@ use dmq_runtime::health::Health;
 use dmq_runtime::metrics::{BrokerProgress, Metrics};
 use dmq_runtime::net::listener::Listener;
 use dmq_runtime::net::rejection_log::RejectionLog;
-use dmq_runtime::sizes::Sizes;
 use dmq_runtime::tls::NodeTls;
 use tokio::sync::watch;
 
@@ -75,7 +75,7 @@ pub struct Settings {
     /// `None` if the Kafka listener is disabled.
     pub kafka: Option<KafkaListener>,
     /// The sizes that Kafka brokers report.
-    pub sizes: Sizes,
+    pub brokers: BrokerClient,
     pub tls: NodeTls,
     /// How long an idle keep-alive connection stays open.
     pub idle_timeout: Duration,
@@ -134,13 +134,13 @@ impl Rest {
         let gate = Gate::new(admins, settings.accounts, settings.rate_limit);
         Self {
             app: App(Arc::new(AppParts {
-                jobs: Arc::new(JobRunner::new(handle.clone(), settings.sizes.clone())),
+                jobs: Arc::new(JobRunner::new(handle.clone(), settings.brokers.clone())),
                 handle,
                 health,
                 pending_bytes: routes::jobs::PendingBytes::default(),
                 quotas: Quotas::default(),
                 kafka: settings.kafka,
-                sizes: settings.sizes,
+                brokers: settings.brokers,
                 gate,
                 events,
                 streams,

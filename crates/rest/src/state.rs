@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use axum::extract::FromRef;
 use dmq_api::rest::quorum::DiskResponse;
+use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::controller::jobs::JobRunner;
 use dmq_runtime::controller::quota::Quotas;
 use dmq_runtime::handle::Handle;
 use dmq_runtime::health::Health;
 use dmq_runtime::metrics::Metrics;
-use dmq_runtime::sizes::Sizes;
 use dmq_runtime::tls::NodeTls;
 use tokio::sync::watch;
 use utoipa_axum::router::UtoipaMethodRouter;
@@ -38,7 +38,7 @@ pub(crate) struct AppParts {
     pub(crate) quotas: Quotas,
     pub(crate) kafka: Option<KafkaListener>,
     /// The sizes that this node has collected as the controller.
-    pub(crate) sizes: Sizes,
+    pub(crate) brokers: BrokerClient,
     pub(crate) jobs: Arc<JobRunner>,
     pub(crate) pending_bytes: PendingBytes,
     /// Authenticates and authorises requests.

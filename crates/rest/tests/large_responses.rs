@@ -127,7 +127,7 @@ async fn served(
         directory: "no such folder".into(),
         has_page: true,
         open_files: u64::MAX,
-        sizes: dmq_runtime::sizes::Sizes::default(),
+        brokers: dmq_runtime::brokers::BrokerClient::default(),
         java: None,
         forwarding: Forwarding {
             addresses: Arc::new(|_| Vec::new()),

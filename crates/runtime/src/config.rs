@@ -2,6 +2,7 @@
 //! environment, which overrides the file.
 
 mod bind;
+mod brokers;
 mod environment;
 mod error;
 pub mod file_watcher;
@@ -12,7 +13,6 @@ mod log_level;
 mod memory;
 mod memory_limit;
 mod node_id;
-mod sizes;
 mod sources;
 mod tls;
 mod validate;
@@ -26,6 +26,7 @@ use std::time::Duration;
 use dmq_metadata::{ClusterId, NodeId};
 
 pub use bind::Bind;
+pub use brokers::{BrokerLogin, BrokerTls, BrokersConfig};
 pub use environment::{Ignored, ignored_variables};
 pub use error::{ConfigError, Origin};
 pub use file_watcher::Reloads;
@@ -33,7 +34,6 @@ pub use identity::{IdentityConfig, RestoreConfig};
 pub use kafka::{KafkaConfig, KafkaEndpoint};
 pub use load::{given_values, load, of_text};
 pub use memory::MemoryConfig;
-pub use sizes::{BrokerLogin, BrokerTls, SizesConfig};
 pub use sources::Sources;
 pub use tls::{TlsFile, TlsFiles};
 pub(crate) use values::{is_host, without_brackets};
@@ -191,8 +191,8 @@ impl Config {
     }
 
     /// Returns how to ask Kafka brokers for sizes, or `None` if that is off.
-    pub fn sizes(&self) -> Option<&SizesConfig> {
-        self.kafka.as_ref()?.sizes.as_ref()
+    pub fn brokers(&self) -> Option<&BrokersConfig> {
+        self.kafka.as_ref()?.brokers.as_ref()
     }
 
     /// Returns the file with the Kafka listener's PLAIN users, if it is in use.

@@ -4,10 +4,11 @@
 //!
 //! Suggested reading order: [`config`], [`threads`] (the components and their queues), [`member`]
 //! (what a handle does), [`peer`] (networking between members), [`projector`] (the database),
-//! [`controller`] (leader-only work), [`sizes`], [`net`] (listeners and TLS), [`health`],
+//! [`controller`] (leader-only work), [`brokers`], [`net`] (listeners and TLS), [`health`],
 //! [`metrics`].
 
 pub mod accounts;
+pub mod brokers;
 pub mod call;
 pub mod change_buffer;
 pub mod config;
@@ -24,7 +25,6 @@ pub mod net;
 pub mod peer;
 pub mod projector;
 pub mod queue;
-pub mod sizes;
 pub mod status;
 pub mod threads;
 pub mod tls;

@@ -108,7 +108,7 @@ impl Service {
         };
         let outcome = match command.check() {
             Ok(()) => {
-                let chosen = choose_leaders(&self.handle, &self.sizes, &mut command).await;
+                let chosen = choose_leaders(&self.handle, &self.brokers, &mut command).await;
                 chosen.map_err(|error| self.failure(error))?;
                 let write = self.handle.propose(request(command, sender)).await;
                 write.map_err(|error| self.failure(error))?.outcome

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use dmq_replica::{AlarmKind, DriverInput};
+use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::handle::Handle;
 use dmq_runtime::net::connection_limit::{Slot, Slots};
 use dmq_runtime::net::listener::Listener;
-use dmq_runtime::sizes::Sizes;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -47,7 +47,7 @@ pub(crate) fn connections_max() -> usize {
 pub(crate) async fn serve(
     listener: Listener,
     handle: Handle,
-    sizes: Sizes,
+    brokers: BrokerClient,
     kafka: Arc<Kafka>,
     authentication: Authentication,
     budget: usize,
@@ -57,7 +57,7 @@ pub(crate) async fn serve(
     let lanes = Arc::new(Lanes::new(budget));
     let service = Service {
         handle,
-        sizes,
+        brokers,
         kafka,
         lanes,
     };

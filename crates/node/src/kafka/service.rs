@@ -9,9 +9,9 @@ use dmq_kafka::{
 };
 use dmq_metadata::Term;
 use dmq_replica::{ReadRequest, RequestError, View};
+use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::handle::{Handle, HandleError};
 use dmq_runtime::ids::new_topic_id;
-use dmq_runtime::sizes::Sizes;
 use dmq_runtime::status::PublishedStatus;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
@@ -26,7 +26,7 @@ const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(super) struct Service {
     pub(super) handle: Handle,
-    pub(super) sizes: Sizes,
+    pub(super) brokers: BrokerClient,
     pub(super) kafka: Arc<Kafka>,
     pub(super) lanes: Arc<Lanes>,
 }

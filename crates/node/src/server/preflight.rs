@@ -5,9 +5,9 @@ use std::path::Path;
 
 use dmq_api::files::tokens::TokenFile;
 use dmq_runtime::accounts::Accounts;
+use dmq_runtime::brokers;
 use dmq_runtime::config::Config;
 use dmq_runtime::exit::{Exit, Failure};
-use dmq_runtime::sizes;
 
 /// Allowed numbers of initial voters. An even number tolerates no more failures than the odd number
 /// below it.
@@ -18,7 +18,7 @@ pub(super) fn check(config: &Config, bootstrap: bool) -> Result<(), Failure> {
     check_token_file(config)?;
     check_certificates(config)?;
     // The quorum works without sizes, and every new connection to a broker reads the files again.
-    if let Some(Err(error)) = config.sizes().map(sizes::check_files) {
+    if let Some(Err(error)) = config.brokers().map(brokers::check_files) {
         tracing::warn!("sizes are unknown until this is fixed: {error}");
     }
     check_database_directory(config)?;
@@ -48,7 +48,7 @@ pub(super) fn warn_without_ca_file(config: &Config, accounts: &Accounts) {
              CA in this node's certificate file"
         );
     }
-    if tls.is_some() && config.sizes().is_some() && config.nodes.len() > 1 {
+    if tls.is_some() && config.brokers().is_some() && config.nodes.len() > 1 {
         tracing::warn!(
             "`tls.server.ca-file` is not set, so this node can get sizes and plans from the \
              controller only if that uses the same certificate, or one issued by a CA in this \

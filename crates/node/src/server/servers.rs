@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use dmq_rest::{Java, Rest, Surface};
 use dmq_runtime::accounts::{Accounts, PlainUsers, RateLimit};
+use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::config::{Config, KafkaConfig};
 use dmq_runtime::net::listener::Listener;
 use dmq_runtime::peer::PeerTls;
-use dmq_runtime::sizes::Sizes;
 use tokio::runtime;
 use tokio::sync::watch;
 
@@ -38,11 +38,11 @@ impl Servers {
     pub(super) fn start(
         config: &Config,
         users: Users,
-        sizes: Sizes,
+        brokers: BrokerClient,
         ports: Ports<Listener>,
         components: &Components,
         clients: &runtime::Handle,
-        brokers: Option<&runtime::Handle>,
+        kafka_runtime: Option<&runtime::Handle>,
     ) -> Self {
         let (stop, stopped) = watch::channel(false);
         let rate_limit = RateLimit::new(config.wrong_tokens_per_second);
@@ -59,7 +59,7 @@ impl Servers {
             directory: config.node_dir(),
             has_page: config.server.has_page,
             open_files: open_files_for_rest(components),
-            sizes: sizes.clone(),
+            brokers: brokers.clone(),
         };
         let rest = {
             let _on_clients = clients.enter();
@@ -98,17 +98,17 @@ impl Servers {
             let serving = serve_rest(rest.clone(), listener, surface, stopped.clone());
             tasks.push(clients.spawn(serving));
         }
-        if let (Some(listener), Some(state), Some(kafka), Some(brokers)) = (
+        if let (Some(listener), Some(state), Some(kafka), Some(runtime)) = (
             ports.kafka,
             components.kafka.clone(),
             &config.kafka,
-            brokers,
+            kafka_runtime,
         ) {
             let login = authentication(kafka, components, users.accounts, users.plain, rate_limit);
             let (handle, budget) = (components.handle.clone(), config.memory.kafka_budget());
             let serving =
-                crate::kafka::serve(listener, handle, sizes, state, login, budget, stopped);
-            tasks.push(brokers.spawn(serving));
+                crate::kafka::serve(listener, handle, brokers, state, login, budget, stopped);
+            tasks.push(runtime.spawn(serving));
         }
         Self { rest, stop, tasks }
     }

@@ -42,9 +42,9 @@ enum Need {
 
 /// Adds forwarding to the handlers of `path` if they need it. The caller is authorised before.
 pub(crate) fn route(app: &App, path: &str, methods: MethodRouter<App>) -> MethodRouter<App> {
-    let need = match (path.trim_start_matches(PREFIX), app.sizes.is_enabled()) {
+    let need = match (path.trim_start_matches(PREFIX), app.brokers.is_enabled()) {
         // A plan must not fail for the sake of a connection that no administrator has asked for.
-        ("/reassignments:plan", true) if app.sizes.is_automatic() => Need::Preferred,
+        ("/reassignments:plan", true) if app.brokers.is_automatic() => Need::Preferred,
         ("/reassignments:plan", true) => {
             let methods = methods.route_layer(from_fn_with_state(app.clone(), require_controller));
             return methods.route_layer(from_fn_with_state(app.clone(), by_controller));

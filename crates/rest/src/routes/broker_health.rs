@@ -57,8 +57,8 @@ pub(super) fn assess(app: &App, image: &Image, counts: Option<StateCounts>) -> B
     health.under_replicated_partitions = counts.under_replicated.into();
     let mut health = health.with_problems();
     super::lowerings::report(image, &mut health);
-    let expects_sizes = app.sizes.is_enabled() && !app.sizes.lacks_listener(image);
-    let sizes = expects_sizes.then(|| app.sizes.latest());
+    let expects_sizes = app.brokers.is_enabled() && !app.brokers.lacks_listener(image);
+    let sizes = expects_sizes.then(|| app.brokers.latest_sizes());
     log_directories::assess(&mut health, image, sizes.as_ref());
     log_ends::assess(&mut health, image, app);
     let denial = app.health.probe_denial.borrow().clone();
@@ -68,7 +68,7 @@ pub(super) fn assess(app: &App, image: &Image, counts: Option<StateCounts>) -> B
     let findings = app.health.findings.borrow().clone();
     sick_brokers::assess(&mut health, image, &findings);
     super::lagging_replicas::assess(&mut health, image);
-    let starved = unfinished::starved_copies(image, &app.sizes.latest_copies());
+    let starved = unfinished::starved_copies(image, &app.brokers.latest_copies());
     health.problems.extend(starved);
     let (jobs, now_ms) = (jobs::rows(app, image), now().0.unsigned_abs());
     health.warnings.extend(unfinished::warnings(&jobs, now_ms));

@@ -85,7 +85,7 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
     let states = app.health.partition_states(Arc::clone(&view)).await;
     let mut directories = Vec::new();
     if status.is_leader() && view.image.serves_kafka() {
-        let (view, sizes) = (Arc::clone(&view), app.sizes.latest());
+        let (view, sizes) = (Arc::clone(&view), app.brokers.latest_sizes());
         let is_degraded = states.is_none_or(|it| it.under_replicated > 0);
         // Not on the scan thread, because a scrape must not queue behind listings.
         let scan = tokio::task::spawn_blocking(move || {
@@ -118,7 +118,7 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
     app.metrics
         .kafka
         .observe_sick_brokers(quarantines, &findings);
-    let failing = app.sizes.failing_brokers();
+    let failing = app.brokers.failing_brokers();
     app.metrics.kafka.size_errors.set(failing as u64);
     app.metrics.observe_disk(*app.disk.borrow());
     for (port, valid) in app.tls.validities() {

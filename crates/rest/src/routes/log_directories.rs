@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind, LogDirectory};
 use dmq_kafka::client::log_dirs::format_directory_id;
 use dmq_metadata::{BrokerId, DirectoryId, Image};
-use dmq_runtime::sizes::{Directory, Snapshot};
+use dmq_runtime::brokers::{Directory, Snapshot};
 use dmq_settings::quorum::{DISK_PERCENT_MAX, disk_percent_used};
 
 /// The most directories that the problems name, and likewise the warnings.

@@ -12,8 +12,8 @@ use dmq_api::rest::query::Consistency;
 use dmq_kafka::client::{ClientError, advice};
 use dmq_metadata::longest_log::{self, LogEnds, candidates};
 use dmq_metadata::{BrokerId, FeatureLevel, Image, Partition, PartitionKey, TopicId};
+use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::controller::longest_log::log_ends;
-use dmq_runtime::sizes::Sizes;
 use serde::Deserialize;
 use utoipa_axum::routes;
 
@@ -74,13 +74,13 @@ async fn get_log_ends(
     let (mut keys, view) =
         on_scan_thread(move || (select(&view.image, topic, number), view)).await?;
     let (image, mut body) = (&view.image, LogEndList::default());
-    body.unknown_reason = why_off(image, &app.sizes);
+    body.unknown_reason = why_off(image, &app.brokers);
     body.omitted_partitions = keys.len().saturating_sub(PARTITIONS_MAX) as u64;
     keys.truncate(PARTITIONS_MAX);
-    let ends = log_ends(&app.handle, &app.sizes, image, &keys).await?;
+    let ends = log_ends(&app.handle, &app.brokers, image, &keys).await?;
     for partition in keys.iter().filter_map(|key| image.partition(key.0, key.1)) {
         body.replicas
-            .extend(replicas(image, &app.sizes, &ends, partition));
+            .extend(replicas(image, &app.brokers, &ends, partition));
     }
     respond::viewed(&view, &body)
 }
@@ -97,7 +97,7 @@ fn select(image: &Image, topic: Option<TopicId>, number: Option<u32>) -> Vec<Par
 
 fn replicas(
     image: &Image,
-    sizes: &Sizes,
+    brokers: &BrokerClient,
     ends: &LogEnds,
     partition: &Partition,
 ) -> Vec<ReplicaLogEnd> {
@@ -112,14 +112,19 @@ fn replicas(
         replica.end_offset = end.map(|end| end.offset);
         replica.error = end
             .is_none()
-            .then(|| why_unknown(image, sizes, partition, id));
+            .then(|| why_unknown(image, brokers, partition, id));
         replica.is_chosen = chosen == Some(id);
         replica
     };
     partition.replicas.iter().copied().map(replica).collect()
 }
 
-fn why_unknown(image: &Image, sizes: &Sizes, partition: &Partition, id: BrokerId) -> String {
+fn why_unknown(
+    image: &Image,
+    brokers: &BrokerClient,
+    partition: &Partition,
+    id: BrokerId,
+) -> String {
     let Some(broker) = image.broker(id).filter(|it| it.is_running()) else {
         return "the broker is not online".to_owned();
     };
@@ -129,21 +134,21 @@ fn why_unknown(image: &Image, sizes: &Sizes, partition: &Partition, id: BrokerId
     if !candidates(image, partition).any(|it| it == id) {
         return "the log directory is offline".to_owned();
     }
-    let error = sizes.log_end_error(broker);
+    let error = brokers.log_end_error(broker);
     error.unwrap_or_else(|| "the broker has not loaded the partition yet".to_owned())
 }
 
-fn why_off(image: &Image, sizes: &Sizes) -> Option<String> {
+fn why_off(image: &Image, brokers: &BrokerClient) -> Option<String> {
     if !image.serves_kafka() || image.compares_logs() {
         return None;
     }
     let reason = if image.feature_level() < FeatureLevel::LONGEST_LOG {
         "that requires feature level 8"
-    } else if !sizes.is_enabled() {
+    } else if !brokers.is_enabled() {
         "`kafka.brokers.connect` is false"
     } else if image.brokers().all(|it| it.kafka.is_none()) {
         "no Kafka broker is registered"
-    } else if sizes.lacks_listener(image) {
+    } else if brokers.lacks_listener(image) {
         let steps = advice::setup_steps(image).join("; ");
         return Some(format!(
             "the controller needs credentials to connect to the brokers: {steps}"
@@ -154,13 +159,13 @@ fn why_off(image: &Image, sizes: &Sizes) -> Option<String> {
     Some(reason.to_owned())
 }
 
-fn failing(image: &Image, sizes: &Sizes) -> Option<String> {
+fn failing(image: &Image, brokers: &BrokerClient) -> Option<String> {
     let failing = image
         .brokers()
-        .filter_map(|it| Some((it.id, sizes.log_end_error(it)?)));
+        .filter_map(|it| Some((it.id, brokers.log_end_error(it)?)));
     let (ids, errors): (BTreeSet<BrokerId>, Vec<String>) = failing.unzip();
     let error = errors.first()?;
-    let origin = if sizes.is_automatic() {
+    let origin = if brokers.is_automatic() {
         ". The controller chose the listener itself: `kafka.brokers.listener` names one and enables \
          the TLS and SASL keys, and `kafka.brokers.connect: false` turns the connection off"
     } else {
@@ -172,9 +177,9 @@ fn failing(image: &Image, sizes: &Sizes) -> Option<String> {
     ))
 }
 
-fn unconfirmed(image: &Image, sizes: &Sizes) -> Option<String> {
-    let brokers = image.brokers().filter(|it| sizes.is_unconfirmed(it));
-    let ids: BTreeSet<BrokerId> = brokers.map(|it| it.id).collect();
+fn unconfirmed(image: &Image, brokers: &BrokerClient) -> Option<String> {
+    let unchecked = image.brokers().filter(|it| brokers.is_unconfirmed(it));
+    let ids: BTreeSet<BrokerId> = unchecked.map(|it| it.id).collect();
     (!ids.is_empty()).then(|| {
         format!(
             "a stale address of {} could make an unclean election choose the wrong log: {}",
@@ -186,7 +191,7 @@ fn unconfirmed(image: &Image, sizes: &Sizes) -> Option<String> {
 
 /// Adds the choice that waiting partitions pose, what prevents a comparison, and recent elections.
 pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
-    let sizes = &app.sizes;
+    let brokers = &app.brokers;
     if !image.serves_kafka() {
         return;
     }
@@ -195,14 +200,14 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
         .problems
         .extend(waiting(image, &status.starting_brokers));
     let kafka_brokers = image.brokers().filter(|it| it.kafka.is_some()).count();
-    if let Some(reason) = why_off(image, sizes).filter(|_| kafka_brokers > 1) {
+    if let Some(reason) = why_off(image, brokers).filter(|_| kafka_brokers > 1) {
         let message = format!(
             "unclean elections do not compare the replicas' logs, so a power cut can lose records \
              that a replica still has: {reason}"
         );
         health.warnings.push(Elections.finding(message, HELP));
     }
-    let warnings = [failing(image, sizes), unconfirmed(image, sizes)];
+    let warnings = [failing(image, brokers), unconfirmed(image, brokers)];
     health.warnings.extend(
         warnings
             .into_iter()

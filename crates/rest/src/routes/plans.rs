@@ -16,7 +16,7 @@ use dmq_rebalance::assessment::{
     AssessedBroker, AssessedMove, Assessment, PlanRequest, assess, resolve_file,
 };
 use dmq_replica::ReadRequest;
-use dmq_runtime::sizes::Snapshot;
+use dmq_runtime::brokers::Snapshot;
 use http::{HeaderMap, Method};
 use serde::Deserialize;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -103,7 +103,7 @@ async fn plan_reassignments(
     validate(&request)?;
     let view = app.handle.read(read).await?;
     // Measure after the read, so that the sizes include every move that the state shows as done.
-    let sizes = app.sizes.fresh().await;
+    let sizes = app.brokers.fresh_sizes().await;
     let (index, term) = (view.last.index, view.last.term);
     let image = view.image.clone();
     // The thread holds the permit until it finishes, even if the client disconnects.

@@ -12,7 +12,7 @@ use dmq_api::rest::sizes::ByteSize;
 use dmq_metadata::moves::{Jobs, MoveJob};
 use dmq_metadata::reassignment::{awaited_brokers, waits};
 use dmq_metadata::{BrokerId, Image, Partition};
-use dmq_runtime::sizes::{Copies, Shortfall, Snapshot};
+use dmq_runtime::brokers::{Copies, Shortfall, Snapshot};
 use serde::Deserialize;
 use utoipa_axum::routes;
 
@@ -59,7 +59,7 @@ async fn get_progress(
 ) -> Result<Response, ApiError> {
     let read = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app.handle.read(read).await?;
-    let copies = app.sizes.copies(&view.image).await;
+    let copies = app.brokers.copies(&view.image).await;
     let (jobs, all) = (app.jobs.current(&view.image), query.all == Some(true));
     scan(view, move |image| progress(image, &copies, &jobs, all)).await
 }

@@ -11,7 +11,7 @@ use dmq_api::rest::query::{Consistency, ReadQuery};
 use dmq_api::rest::sizes::{BrokerSize, BrokerSizes, TopicSize, TopicSizes};
 use dmq_metadata::{BrokerId, Image, Topic, TopicName};
 use dmq_replica::View;
-use dmq_runtime::sizes::{Report, Snapshot};
+use dmq_runtime::brokers::{Report, Snapshot};
 use http::HeaderMap;
 use serde::Deserialize;
 use utoipa_axum::routes;
@@ -42,7 +42,7 @@ async fn get_broker_sizes(
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
     let view = app.handle.read(freshness(&query)?).await?;
-    let sizes = app.sizes.recent(&view.image).await;
+    let sizes = app.brokers.recent_sizes(&view.image).await;
     let mut body = BrokerSizes::default();
     body.unknown_reason = sizes.unknown_reason().map(str::to_owned);
     let brokers = view.image.brokers();
@@ -101,7 +101,7 @@ async fn get_topic_sizes(
     let view = app.handle.read(freshness).await?;
     let last = view.last;
     let listing = Arc::new(Listing {
-        sizes: app.sizes.recent(&view.image).await,
+        sizes: app.brokers.recent_sizes(&view.image).await,
         view,
         only,
         with_partitions: query.partitions.unwrap_or(false),

@@ -24,7 +24,7 @@ use crate::state::App;
 /// before reaching the log.
 pub(crate) async fn submit(app: &App, mut request: CommandRequest) -> Result<Submitted, ApiError> {
     check_level(&app.handle, &request).await?;
-    choose_leaders(&app.handle, &app.sizes, &mut request.command).await?;
+    choose_leaders(&app.handle, &app.brokers, &mut request.command).await?;
     let cost = charge(app, &request)?;
     let user = request.principal.clone();
     let item_costs = match &request.command {
@@ -202,7 +202,7 @@ pub(super) async fn dry_run<T: Serialize>(
     show: impl FnOnce(&Reply) -> Option<T>,
 ) -> Result<Response, ApiError> {
     let view = app.handle.read(linearizable(&request)).await?;
-    choose_leaders(&app.handle, &app.sizes, &mut request.command).await?;
+    choose_leaders(&app.handle, &app.brokers, &mut request.command).await?;
     match app.handle.preview(&view.image, request) {
         Ok(reply) => respond::viewed(&view, &show(&reply).ok_or_else(unexpected_reply)?),
         Err(rejection) => {

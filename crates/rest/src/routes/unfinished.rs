@@ -7,7 +7,7 @@ use dmq_api::rest::jobs::{Job, JobState};
 use dmq_api::rest::progress::WaitReason;
 use dmq_api::rest::sizes::ByteSize;
 use dmq_metadata::{Image, throttle};
-use dmq_runtime::sizes::Copies;
+use dmq_runtime::brokers::Copies;
 
 use super::progress::describe_shortfall;
 

@@ -480,7 +480,7 @@ impl TestServer {
             directory: "no such folder".into(),
             has_page: true,
             open_files: u64::MAX,
-            sizes: dmq_runtime::sizes::Sizes::default(),
+            brokers: dmq_runtime::brokers::BrokerClient::default(),
             forwarding,
         };
         change(&mut settings);

@@ -10,8 +10,8 @@ use dmq_metadata::{
     RegisterController,
 };
 use dmq_replica::RequestError;
+use dmq_runtime::brokers::{BrokerClient, Report, Space};
 use dmq_runtime::handle::{HandleError, Member};
-use dmq_runtime::sizes::{Report, Sizes, Space};
 use serde_json::{Value, json};
 
 use super::controller_port::follows;
@@ -26,8 +26,8 @@ const JOBS: &str = "/move-jobs";
 const GB: u64 = 1_000_000_000;
 
 /// Creates brokers 1 to 3, and the topic `t` with two partitions on broker 1.
-fn cluster(level: FeatureLevel, sizes: Sizes) -> TestServer {
-    let server = TestServer::with_settings(&[], |settings| settings.sizes = sizes);
+fn cluster(level: FeatureLevel, sizes: BrokerClient) -> TestServer {
+    let server = TestServer::with_settings(&[], |settings| settings.brokers = sizes);
     server.member.reset_to_level(level);
     for id in 1..=3 {
         server.member.broker(id);
@@ -38,7 +38,7 @@ fn cluster(level: FeatureLevel, sizes: Sizes) -> TestServer {
 }
 
 /// Both partitions have 10 GB, and the disk of broker 3 is full.
-fn sizes() -> Sizes {
+fn sizes() -> BrokerClient {
     let reports = [(1, 2, 80 * GB), (2, 0, 100 * GB), (3, 0, 1_000)];
     let reports = reports.map(|(broker, count, free_bytes)| {
         let logs = (0..count).map(|it| ((id(0), PartitionId(it)), 10 * GB));
@@ -48,7 +48,7 @@ fn sizes() -> Sizes {
         };
         (BrokerId(broker), Report::new(logs.collect(), Some(space)))
     });
-    Sizes::fixed(reports.into_iter().collect())
+    BrokerClient::fixed(reports.into_iter().collect())
 }
 
 fn drain() -> Value {
@@ -81,7 +81,7 @@ async fn until(server: &TestServer, path: &str, part: &str) -> Value {
 #[tokio::test]
 async fn job_is_paused_resumed_throttled_and_cancelled_at_either_level() {
     for level in [FeatureLevel(7), FeatureLevel::MAX] {
-        let (server, mut request) = (cluster(level, Sizes::default()), drain());
+        let (server, mut request) = (cluster(level, BrokerClient::default()), drain());
         request["submissionId"] = json!(id(9).0);
         let path = submit(&server, &request).await;
         let job = until(&server, &path, "CATCHING_UP").await;
@@ -115,7 +115,7 @@ async fn job_is_paused_resumed_throttled_and_cancelled_at_either_level() {
 
 #[tokio::test]
 async fn job_runs_the_previewed_moves_and_fails_if_one_is_cancelled() {
-    let (server, mut request) = (cluster(FeatureLevel::MAX, Sizes::default()), drain());
+    let (server, mut request) = (cluster(FeatureLevel::MAX, BrokerClient::default()), drain());
     request["moves"] = expect(&server, "POST", PLAN, &request["plan"]).await.json()["moves"].take();
     // The planner would give each broker one replica.
     (request["moves"][0]["to"], request["moves"][1]["to"]) = (json!([3]), json!([3]));
@@ -178,7 +178,7 @@ async fn guard_reverts_a_copy_without_a_job_and_reports_it() {
 
 #[tokio::test]
 async fn invalid_request_leaves_no_job() {
-    let server = cluster(FeatureLevel(5), Sizes::default());
+    let server = cluster(FeatureLevel(5), BrokerClient::default());
     for (key, value, field) in [
         ("waveSize", json!(0), "waveSize"),
         ("perBroker", json!(501), "perBroker"),
@@ -227,7 +227,7 @@ async fn invalid_request_leaves_no_job() {
 
 #[tokio::test]
 async fn follower_forwards_a_plan_that_is_larger_than_other_bodies() {
-    let controller = cluster(FeatureLevel::MAX, Sizes::default());
+    let controller = cluster(FeatureLevel::MAX, BrokerClient::default());
     let (url, _stop) = served_as(&controller, Surface::Full).await;
     let follower = TestServer::with_peers(None, &[&url]);
     follower.member.broker(1);
@@ -276,7 +276,7 @@ async fn resume_takes_no_idempotency_key_and_is_not_retried() {
 
 #[tokio::test]
 async fn follower_below_level_8_asks_only_a_controller_that_can_have_jobs() {
-    let controller = cluster(FeatureLevel(7), Sizes::default());
+    let controller = cluster(FeatureLevel(7), BrokerClient::default());
     let (url, _stop) = served_as(&controller, Surface::Full).await;
     let follower = TestServer::with_peers(None, &[&url]);
     follower.member.reset_to_level(FeatureLevel(7));
@@ -304,7 +304,7 @@ async fn follower_below_level_8_asks_only_a_controller_that_can_have_jobs() {
 
 #[tokio::test]
 async fn job_shows_the_error_of_a_step_that_keeps_failing() {
-    let server = cluster(FeatureLevel::MAX, Sizes::default());
+    let server = cluster(FeatureLevel::MAX, BrokerClient::default());
     submit(&server, &drain()).await;
     expect(&server, "DELETE", "/topics/t", &json!({})).await;
     server
@@ -325,7 +325,7 @@ async fn large_job_has_the_bytes_of_all_its_moves() {
     let reports = [(BrokerId(1), Report::new(logs.collect(), None))];
     let server = cluster(
         FeatureLevel::MAX,
-        Sizes::fixed(reports.into_iter().collect()),
+        BrokerClient::fixed(reports.into_iter().collect()),
     );
     create(&server, 1, "large", &vec![&[1][..]; 2_000]);
     let mut request = drain();

@@ -6,7 +6,7 @@ use dmq_metadata::{
     DirectoryAssignment, DirectoryId, EnableKafka, FailDirectories, Listener, NodeId, PartitionId,
     RegisterBroker, Reply, SetLogComparison, TopicConfigs, TopicId, TopicLayout,
 };
-use dmq_runtime::sizes::{Directory, Report, Sizes, Space};
+use dmq_runtime::brokers::{BrokerClient, Directory, Report, Space};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -56,8 +56,8 @@ fn register(server: &TestServer, id: u32) -> BrokerSession {
 }
 
 /// Returns a cluster of three Kafka brokers, and the session of broker 1.
-fn cluster(sizes: Sizes) -> (TestServer, BrokerSession) {
-    let server = TestServer::with_settings(&[], |settings| settings.sizes = sizes);
+fn cluster(sizes: BrokerClient) -> (TestServer, BrokerSession) {
+    let server = TestServer::with_settings(&[], |settings| settings.brokers = sizes);
     let voters = vec![Voter {
         node: NodeId(1),
         directory: DirectoryId::from_u128(500),
@@ -78,7 +78,7 @@ fn messages(findings: &Value) -> Vec<&str> {
 
 #[tokio::test]
 async fn offline_directory_is_named_and_replaced_without_sizes() {
-    let (server, BrokerSession { broker_id, epoch }) = cluster(Sizes::default());
+    let (server, BrokerSession { broker_id, epoch }) = cluster(BrokerClient::default());
     let (topic_id, directory) = (TopicId(Uuid::from_u128(100)), DirectoryId::from_u128(1_000));
     for command in [
         Command::CreateTopic(CreateTopic {
@@ -133,7 +133,9 @@ async fn full_directory_is_a_warning_although_its_broker_has_room() {
             ..Directory::default()
         });
     }
-    let (server, _) = cluster(Sizes::fixed([(BrokerId(1), report)].into_iter().collect()));
+    let (server, _) = cluster(BrokerClient::fixed(
+        [(BrokerId(1), report)].into_iter().collect(),
+    ));
     let compare = Command::SetLogComparison(SetLogComparison { enabled: true });
     server.member.commit(compare);
     let health = server.get("/broker-health").await.json();

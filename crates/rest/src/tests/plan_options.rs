@@ -9,7 +9,7 @@ use dmq_metadata::{
     BrokerEpoch, BrokerId, BrokerSession, Command, CreateTopic, PartitionId, TopicConfigs, TopicId,
     TopicLayout,
 };
-use dmq_runtime::sizes::{Report, Sizes, Snapshot, Space};
+use dmq_runtime::brokers::{BrokerClient, Report, Snapshot, Space};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 use serde_json::{Value, json};
@@ -44,8 +44,8 @@ fn sized_with(
     });
     let mut snapshot = reports.collect();
     change(&mut snapshot);
-    let sizes = Sizes::fixed(snapshot);
-    let server = TestServer::with_settings(&[], |settings| settings.sizes = sizes);
+    let sizes = BrokerClient::fixed(snapshot);
+    let server = TestServer::with_settings(&[], |settings| settings.brokers = sizes);
     for (id, _) in (1..).zip(disks) {
         server.member.broker(id);
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dmq_metadata::{BrokerId, PartitionId, TopicId};
 use dmq_runtime::accounts::Accounts;
-use dmq_runtime::sizes::{Report, Sizes, Snapshot, Space};
+use dmq_runtime::brokers::{BrokerClient, Report, Snapshot, Space};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -22,7 +22,7 @@ pub(super) fn id(topic: u128) -> TopicId {
 }
 
 /// Broker 3 has not reported, and broker 4 has part of `orders-0`.
-fn sizes() -> Sizes {
+fn sizes() -> BrokerClient {
     let space = Some(Space {
         capacity_bytes: 1000,
         free_bytes: 600,
@@ -36,7 +36,7 @@ fn sizes() -> Sizes {
         (BrokerId(2), report(&[(0, 0, 90), (0, 1, 20)])),
         (BrokerId(4), report(&[(0, 0, 30)])),
     ];
-    Sizes::fixed(reports.into_iter().collect())
+    BrokerClient::fixed(reports.into_iter().collect())
 }
 
 pub(super) fn create(server: &TestServer, topic: u128, name: &str, replicas: &[&[u32]]) {
@@ -51,8 +51,8 @@ pub(super) fn create(server: &TestServer, topic: u128, name: &str, replicas: &[&
     (server.member).commit(dmq_metadata::Command::CreateTopic(create));
 }
 
-fn cluster(sizes: Sizes) -> TestServer {
-    let server = TestServer::with_settings(&[], |settings| settings.sizes = sizes);
+fn cluster(sizes: BrokerClient) -> TestServer {
+    let server = TestServer::with_settings(&[], |settings| settings.brokers = sizes);
     for id in 1..=4 {
         server.member.broker(id);
     }
@@ -164,7 +164,7 @@ async fn progress_shows_bytes_and_what_a_drain_has_left() {
 
 #[tokio::test]
 async fn progress_without_sizes_lists_stuck_moves_first() {
-    let server = cluster(Sizes::default());
+    let server = cluster(BrokerClient::default());
     reassign(&server, "logs", 0, &[2]).await;
     reassign(&server, "logs", 1, &[2]).await;
     reassign(&server, "orders", 0, &[1, 4]).await;
@@ -195,7 +195,7 @@ async fn follower_uses_the_controller_and_never_plans_without_it() {
     let controller = cluster(sizes());
     let (url, _stop) = served_as(&controller, Surface::Full).await;
     let follower = TestServer::with_settings(&[&url], |settings| {
-        settings.sizes = Sizes::fixed(Snapshot::unknown("not the controller"));
+        settings.brokers = BrokerClient::fixed(Snapshot::unknown("not the controller"));
         settings.forwarding.election = Duration::ZERO;
     });
     follows(&follower, Some(2));
@@ -224,13 +224,13 @@ async fn caller_that_only_the_follower_admits_is_served_without_sizes() {
     let accounts = format!("accounts: [{{name: a, role: reader, tokens: ['{token}']}}]");
     std::fs::write(&file, accounts).unwrap();
     let controller = TestServer::with_settings(&[], |settings| {
-        settings.sizes = sizes();
+        settings.brokers = sizes();
         settings.accounts = Accounts::load(Some(file.path())).unwrap();
     });
     assert_eq!(controller.get("/sizes").await.status, 401);
     let (url, _stop) = served_as(&controller, Surface::Full).await;
     let follower = TestServer::with_settings(&[&url], |settings| {
-        settings.sizes = Sizes::fixed(Snapshot::unknown("not forwarded"));
+        settings.brokers = BrokerClient::fixed(Snapshot::unknown("not forwarded"));
     });
     follower.member.broker(1);
     follows(&follower, Some(2));

@@ -17,7 +17,7 @@ use dmq_settings::table::{
 };
 
 use super::values::{Values, is_host, narrow, without_brackets};
-use super::{ConfigError, MemoryConfig, NodeAddress, SizesConfig, TlsConfig, sizes, tls};
+use super::{BrokersConfig, ConfigError, MemoryConfig, NodeAddress, TlsConfig, brokers, tls};
 
 /// Settings of the listener for Apache Kafka brokers (`kafka.*` and `tls.kafka.*`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub struct KafkaConfig {
     pub principal_mapper: PrincipalMapper,
     pub policy: Policy,
     /// `None` unless the controller asks the brokers for sizes.
-    pub sizes: Option<SizesConfig>,
+    pub brokers: Option<BrokersConfig>,
 }
 
 /// The address at which brokers reach a node's Kafka listener.
@@ -106,7 +106,7 @@ pub(super) fn read(
         quota_burst: Duration::from_secs(values.number(KAFKA_QUOTA_BURST_SECONDS)?),
         fences_crashed_brokers: values.flag(KAFKA_FENCE_CRASHED_BROKERS)?,
         quarantine: quarantine(values)?,
-        sizes: sizes::read(values, tls.as_ref())?,
+        brokers: brokers::read(values, tls.as_ref())?,
         tls,
         sasl_mechanisms,
         plain_users_file: plain_users_file.filter(|_| has_plain),

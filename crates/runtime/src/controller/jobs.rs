@@ -24,9 +24,9 @@ use dmq_rebalance::jobs::{self, Observed, Reason};
 use dmq_replica::RequestError;
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
+use crate::brokers::{BrokerClient, Snapshot, blocking};
 use crate::handle::{CommandRequest, Handle, HandleError};
 use crate::ids::now;
-use crate::sizes::{Sizes, Snapshot, blocking};
 
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -34,7 +34,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Below feature level 8, a write must be awaited to the end, or the job in memory misses its edit.
 pub struct JobRunner {
     handle: Handle,
-    sizes: Sizes,
+    brokers: BrokerClient,
     /// Held from a decision until it is committed, so that each one sees the one before.
     turn: AsyncMutex<()>,
     /// Held while a plan is made and stored. That takes a turn only for each write.
@@ -59,10 +59,10 @@ struct Memory {
 }
 
 impl JobRunner {
-    pub fn new(handle: Handle, sizes: Sizes) -> Self {
+    pub fn new(handle: Handle, brokers: BrokerClient) -> Self {
         Self {
             handle,
-            sizes,
+            brokers,
             turn: AsyncMutex::default(),
             planner: Arc::default(),
             memory: Mutex::default(),
@@ -111,14 +111,14 @@ impl JobRunner {
         {
             return Ok(job.id);
         }
-        let sizes = self.sizes.fresh().await;
+        let sizes = self.brokers.fresh_sizes().await;
         let plan = self.decide(sizes, move |it| {
             assess(it.image, it.jobs, it.sizes, &request)
         });
         let plan = plan.await?.map_err(rejected)?;
         spec.throttle = plan.throttle;
         let (turn, budget) = (self.turn.lock().await, self.handle.status().state_budget);
-        let writes = self.decide(self.sizes.latest(), move |it| {
+        let writes = self.decide(self.brokers.latest_sizes(), move |it| {
             jobs::submit(new_id, spec, &plan, it, budget)
         });
         let (id, writes) = writes.await?.map_err(rejected)?;
@@ -143,7 +143,7 @@ impl JobRunner {
     ) -> Result<bool, HandleError> {
         let _turn = self.turn.lock().await;
         let writes = self
-            .decide(self.sizes.latest(), decide)
+            .decide(self.brokers.latest_sizes(), decide)
             .await?
             .map_err(rejected)?;
         let has_any = !writes.is_empty();

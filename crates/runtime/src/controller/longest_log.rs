@@ -11,8 +11,8 @@ use dmq_metadata::{
 };
 use tokio::time::sleep;
 
+use crate::brokers::{BrokerClient, ElectionRetries, LogEndClient, TIMEOUT, blocking, uptime};
 use crate::handle::{CommandRequest, Handle, HandleError};
-use crate::sizes::{ElectionRetries, LogEndClient, Sizes, TIMEOUT, blocking, uptime};
 
 const INTERVAL: Duration = Duration::from_millis(200);
 /// Each offline partition adds this to the interval, which bounds the share of a core that it takes.
@@ -21,8 +21,8 @@ const INTERVAL_PER_PARTITION: Duration = Duration::from_micros(10);
 const BACKOFF: Duration = Duration::from_millis(500);
 
 /// Runs forever, on every node.
-pub async fn run(handle: Handle, sizes: Sizes) {
-    let client = sizes.log_ends.as_deref();
+pub async fn run(handle: Handle, brokers: BrokerClient) {
+    let client = brokers.log_ends.as_deref();
     let elections = async {
         let mut elector = Elector::default();
         loop {
@@ -177,7 +177,7 @@ async fn probe(handle: &Handle, client: &LogEndClient) {
 /// calls this before it proposes or previews a command, because `apply` rejects them otherwise.
 pub async fn choose_leaders(
     handle: &Handle,
-    sizes: &Sizes,
+    brokers: &BrokerClient,
     command: &mut Command,
 ) -> Result<(), HandleError> {
     let mut updates = command.elections_mut();
@@ -190,7 +190,7 @@ pub async fn choose_leaders(
     let keys: Vec<PartitionKey> = (updates.iter())
         .filter_map(|update| waiting(image, update).map(Partition::key))
         .collect();
-    let ends = Box::pin(log_ends(handle, sizes, image, &keys)).await?;
+    let ends = Box::pin(log_ends(handle, brokers, image, &keys)).await?;
     for update in updates {
         if let Some(choice) = waiting(image, update).and_then(|it| ends.choose(image, it)) {
             update.election = Election::LongestLog(choice);
@@ -209,7 +209,7 @@ fn waiting<'a>(image: &'a Image, update: &UpdateLeader) -> Option<&'a Partition>
 /// [`SHORT_WAIT`]. Only the controller may be able to reach the brokers, so other nodes fail.
 pub async fn log_ends(
     handle: &Handle,
-    sizes: &Sizes,
+    brokers: &BrokerClient,
     image: &Image,
     keys: &[PartitionKey],
 ) -> Result<LogEnds, HandleError> {
@@ -218,7 +218,7 @@ pub async fn log_ends(
         let (leader, url) = (status.leader_node(), status.leader_url.clone());
         return Err(HandleError::NotController { leader, url });
     }
-    let Some(client) = &sizes.log_ends else {
+    let Some(client) = &brokers.log_ends else {
         return Ok(ends);
     };
     let (started, mut questions) = (Instant::now(), ends.missing(image, keys));

@@ -9,9 +9,9 @@ use dmq_controller::stalls::{
 use dmq_metadata::{Command, Term};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
+use crate::brokers::{BrokerClient, OffsetProbes, blocking, uptime};
 use crate::handle::Handle;
 use crate::health::{Health, stage_name};
-use crate::sizes::{OffsetProbes, Sizes, blocking, uptime};
 
 /// Returns what the brokers have sent to this node in a term.
 pub type ContactSource = Box<dyn Fn(Term) -> Contacts + Send + Sync>;
@@ -19,7 +19,7 @@ pub type ContactSource = Box<dyn Fn(Term) -> Contacts + Send + Sync>;
 pub struct QuarantineRunner {
     pub handle: Handle,
     pub health: Arc<Health>,
-    pub sizes: Sizes,
+    pub brokers: BrokerClient,
     pub mode: Mode,
     pub session_timeout: Duration,
     pub contacts: ContactSource,
@@ -41,7 +41,7 @@ impl QuarantineRunner {
     /// Returns when this node is not the controller in `term`. No observation outlasts the term.
     async fn lead(&self, term: Term) -> Result<(), String> {
         let mut detector = StallDetector::default();
-        let mut probes = self.sizes.log_ends.clone().map(OffsetProbes::new);
+        let mut probes = self.brokers.log_ends.clone().map(OffsetProbes::new);
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks.reset();

@@ -10,7 +10,7 @@ use dmq_metadata::moves::{self, Goal, GoalKind, JobId, MoveJob};
 use dmq_metadata::{Image, Partition, throttle};
 use dmq_rebalance::disks::DiskWait;
 use dmq_rebalance::jobs::Reason;
-use dmq_runtime::sizes::Snapshot;
+use dmq_runtime::brokers::Snapshot;
 
 use crate::routes::plans::to_spec;
 use crate::routes::progress::{MOVES_MAX, describe, group_waits};
@@ -107,7 +107,7 @@ pub(crate) fn state(job: &MoveJob) -> JobState {
 }
 
 fn add_moves(row: &mut Job, app: &App, image: &Image, job: &MoveJob) {
-    let copies = &app.sizes.latest_copies();
+    let copies = &app.brokers.latest_copies();
     let partitions = job
         .running()
         .filter_map(|it| image.partition(it.partition.0, it.partition.1));

@@ -14,9 +14,9 @@ use tokio::sync::OwnedMutexGuard;
 use tokio::time::{sleep, timeout};
 
 use super::{JobRunner, POLL_INTERVAL, lock};
+use crate::brokers::{Snapshot, uptime};
 use crate::handle::HandleError;
 use crate::ids::now;
-use crate::sizes::{Snapshot, uptime};
 
 /// How often decisions are repeated while the image stays the same, because sizes and time change.
 const TICK: Duration = Duration::from_secs(1);
@@ -85,13 +85,13 @@ impl JobRunner {
         if jobs.unfinished().next().is_some()
             && !std::mem::replace(&mut self.memory().has_reports, true)
         {
-            self.sizes.fresh().await;
+            self.brokers.fresh_sizes().await;
         }
         if jobs
             .unfinished()
             .any(|it| it.state == JobState::Running && !it.is_stale && it.pending_count() > 0)
         {
-            self.sizes.refresh_for_starts(&view.image).await;
+            self.brokers.refresh_for_starts(&view.image).await;
         }
         jobs.unfinished().map(|job| Some(job.id)).collect()
     }
@@ -100,7 +100,7 @@ impl JobRunner {
     async fn step(self: &Arc<Self>, id: JobId) -> Result<bool, HandleError> {
         let _turn = self.turn.lock().await;
         let (is_planning, started) = (self.memory().planning == Some(id), Instant::now());
-        let decided = self.decide(self.sizes.latest(), move |it| {
+        let decided = self.decide(self.brokers.latest_sizes(), move |it| {
             let job = it
                 .jobs
                 .get(id)
@@ -132,7 +132,7 @@ impl JobRunner {
 
     async fn plan_again(self: Arc<Self>, job: MoveJob, _planner: OwnedMutexGuard<()>) {
         let (id, owner) = (job.id, job.spec.owner.clone());
-        let sizes = self.sizes.fresh().await;
+        let sizes = self.brokers.fresh_sizes().await;
         let writes = self.decide(sizes, move |it| jobs::plan_again(&job, it));
         let mut outcome = async { self.store(&owner, writes.await?).await }.await;
         if let Err(error) = outcome {
@@ -178,7 +178,7 @@ impl JobRunner {
 
     /// Reverts the copies that are about to fill a disk, including those of other tools.
     async fn guard_disks(&self) {
-        while self.sizes.is_enabled() {
+        while self.brokers.is_enabled() {
             sleep(GUARD_INTERVAL).await;
             let moving = self.handle.view().image.counts().moving_partitions;
             if moving == 0 || !self.handle.status().is_caught_up_leader() {
@@ -186,7 +186,7 @@ impl JobRunner {
             }
             // One turn for all reverts, so that no step delays them or changes what they assume.
             let _turn = self.turn.lock().await;
-            let found = self.decide(self.sizes.samples(), |it| {
+            let found = self.decide(self.brokers.samples(), |it| {
                 (
                     overflowing(it.image, it.sizes, |key| it.jobs.running(key).is_some()),
                     it.image.clone(),

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use tokio::sync::Semaphore;
 
 use super::*;
-use crate::sizes::fixture::{Cluster, key};
+use crate::brokers::fixture::{Cluster, key};
 
 /// Never expires during a test.
 const LONG: Duration = Duration::from_hours(24);

@@ -23,7 +23,7 @@ use tokio_rustls::TlsConnector;
 use super::Report;
 use super::credentials::read_files;
 use super::source::{Connection, Question, Source, Stream, blocking};
-use crate::config::{SizesConfig, authority, without_brackets};
+use crate::config::{BrokersConfig, authority, without_brackets};
 use crate::net::tls::kafka::client as tls;
 
 /// Covers connecting, logging in and the response.
@@ -35,7 +35,7 @@ const OPENING_BYTES_MAX: u32 = 1 << 20;
 
 /// Asks brokers on the configured listener, or on one that it finds.
 pub(super) struct Client {
-    pub(super) config: Arc<SizesConfig>,
+    pub(super) config: Arc<BrokersConfig>,
     cluster: ClusterId,
     core: OneCore,
     /// The brokers that are used although they denied the latest check of their ID.
@@ -114,7 +114,7 @@ impl Source for Client {
 }
 
 impl Client {
-    pub(super) fn new(config: &SizesConfig, cluster: ClusterId) -> Self {
+    pub(super) fn new(config: &BrokersConfig, cluster: ClusterId) -> Self {
         Self {
             config: Arc::new(config.clone()),
             cluster,
@@ -306,7 +306,7 @@ async fn within<T>(
 }
 
 /// Returns the listeners to try. A registration never chooses the protocol of a named one.
-fn listeners<'a>(config: &SizesConfig, broker: &'a Broker) -> Result<Vec<&'a Listener>, String> {
+fn listeners<'a>(config: &BrokersConfig, broker: &'a Broker) -> Result<Vec<&'a Listener>, String> {
     if broker.fenced || broker.kafka.is_none() {
         return Err("the broker is not an online Kafka broker".to_owned());
     }

@@ -116,7 +116,7 @@ mod tests {
     use dmq_metadata::longest_log::LogEnd;
 
     use super::*;
-    use crate::sizes::fixture::{Cluster, key};
+    use crate::brokers::fixture::{Cluster, key};
 
     const BROKER: BrokerId = BrokerId(2);
 

@@ -13,7 +13,7 @@ use dmq_metadata::{Broker, BrokerEpoch, BrokerId, ClusterId, Image, PartitionKey
 use futures::future::join_all;
 
 use super::client::Client;
-use crate::config::SizesConfig;
+use crate::config::BrokersConfig;
 
 /// Bounds how long one request occupies a broker's handler thread.
 const BATCH_PARTITIONS: usize = 1_000;
@@ -36,7 +36,7 @@ pub(crate) struct LogEndClient {
 }
 
 impl LogEndClient {
-    pub(super) fn new(config: &SizesConfig, cluster: ClusterId) -> Self {
+    pub(super) fn new(config: &BrokersConfig, cluster: ClusterId) -> Self {
         Self {
             election_wait: config.election_wait,
             interval: config.interval,

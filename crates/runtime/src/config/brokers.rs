@@ -21,7 +21,7 @@ use super::{ConfigError, TlsConfig, TlsFile};
 
 /// How the controller connects to Kafka brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SizesConfig {
+pub struct BrokersConfig {
     /// `None` if the controller finds a listener itself. There is then no `login`, and `tls` has
     /// the node's own files, for the listeners that use TLS.
     pub listener: Option<ListenerName>,
@@ -48,7 +48,7 @@ pub struct BrokerLogin {
     pub password_file: PathBuf,
 }
 
-impl SizesConfig {
+impl BrokersConfig {
     /// Whether the controller finds a listener itself. No administrator has then asked for the
     /// connection, so nothing may depend on it.
     pub fn is_automatic(&self) -> bool {
@@ -70,11 +70,11 @@ impl SizesConfig {
 pub(super) fn read(
     values: &Values<'_>,
     own: Option<&TlsConfig>,
-) -> Result<Option<SizesConfig>, ConfigError> {
+) -> Result<Option<BrokersConfig>, ConfigError> {
     if !values.flag(KAFKA_BROKERS_CONNECT)? {
         return Ok(None);
     }
-    let automatic = SizesConfig {
+    let automatic = BrokersConfig {
         listener: None,
         interval: values.millis(KAFKA_BROKERS_INTERVAL_MS)?,
         election_wait: values.millis(KAFKA_BROKERS_ELECTION_WAIT_MS)?,
@@ -89,7 +89,7 @@ pub(super) fn read(
     let Protocol { has_sasl, has_tls } = protocol(values, own)?;
     // With SASL, the user identifies the controller.
     let tls = has_tls.then(|| tls(values, own, !has_sasl));
-    Ok(Some(SizesConfig {
+    Ok(Some(BrokersConfig {
         listener: Some(listener),
         login: has_sasl.then(|| login(values)).transpose()?,
         tls: tls.transpose()?,
@@ -169,7 +169,7 @@ mod tests {
     const SASL: &str = "sasl-user=dmq sasl-password-file=/password";
 
     /// A key without a dot is under `kafka.brokers`.
-    fn read(flags: &[&str]) -> Result<SizesConfig, String> {
+    fn read(flags: &[&str]) -> Result<BrokersConfig, String> {
         let pairs = [NODE].iter().chain(flags).flat_map(|it| it.split(' '));
         let pairs = pairs.map(|pair| pair.split_once('=').unwrap());
         let nodes = ("dmq.kraft.cluster.nodes", "[{id: 1, host: a, port: 9093}]");
@@ -186,7 +186,7 @@ mod tests {
             ..Sources::default()
         });
         let config = config.map_err(|error| error.to_string())?;
-        Ok(config.sizes().unwrap().clone())
+        Ok(config.brokers().unwrap().clone())
     }
 
     fn from_file(yaml: &str, variables: &[(&str, &str)]) -> Config {
@@ -205,9 +205,9 @@ mod tests {
     #[test]
     fn connection_is_automatic_unless_turned_off() {
         let config = from_file("kafka.brokers.interval-ms: 500", &[]);
-        assert!(config.sizes().unwrap().is_automatic() && config.warnings.is_empty());
+        assert!(config.brokers().unwrap().is_automatic() && config.warnings.is_empty());
         let off = from_file("kafka.brokers: {connect: false, listener: A}", &[]);
-        assert_eq!(off.sizes(), None);
+        assert_eq!(off.brokers(), None);
     }
 
     #[test]
@@ -216,8 +216,8 @@ mod tests {
         let given = "kafka.brokers: {sasl-user: dmq, sasl-password-file: /d, certificate-file: /e, \
                      key-file: /f, ca-file: /g, verify-hostname: false}";
         let config = from_file(&format!("{own}\n{given}"), &[]);
-        assert_eq!(config.sizes(), from_file(own, &[]).sizes());
-        let sizes = config.sizes().unwrap();
+        assert_eq!(config.brokers(), from_file(own, &[]).brokers());
+        let sizes = config.brokers().unwrap();
         assert!(sizes.login.is_none() && sizes.tls.as_ref().unwrap().verifies_hostname);
         assert!(config.warnings[0].contains("`kafka.brokers.listener` is not set"));
     }
@@ -242,7 +242,11 @@ mod tests {
             ("", &both, 0),
         ] {
             let config = from_file(yaml, variables);
-            assert_eq!(config.sizes().unwrap().listener, "A".parse().ok(), "{yaml}");
+            assert_eq!(
+                config.brokers().unwrap().listener,
+                "A".parse().ok(),
+                "{yaml}"
+            );
             assert_eq!(config.warnings.len(), warnings, "{yaml}");
         }
     }

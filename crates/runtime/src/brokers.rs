@@ -1,6 +1,6 @@
-//! The sizes that Kafka brokers report to the controller, and the progress of reassignments. They
-//! are observations, so they exist only in memory. See "Sizes" in
-//! `docs/development/kafka-listener.md`.
+//! The controller's client to the Kafka brokers. It gets their sizes, log ends and offsets, and follows
+//! the progress of reassignments. These are observations, so they exist only in memory. See "Sizes"
+//! in `docs/development/kafka-listener.md`.
 
 mod backoff;
 mod client;
@@ -30,7 +30,7 @@ use self::moves::Moves;
 pub use self::moves::{Copies, Shortfall};
 pub(crate) use self::offsets::OffsetProbes;
 pub(crate) use self::source::blocking;
-use crate::config::SizesConfig;
+use crate::config::BrokersConfig;
 use crate::handle::Handle;
 
 const OFF: &str = "the nodes lack `kafka.port`, or `kafka.brokers.connect` is false";
@@ -47,9 +47,9 @@ const EXPIRY_MIN: Duration = Duration::from_mins(1);
 /// Progress carries no age, so a sample of the moves expires after this many periods.
 const SAMPLE_EXPIRY_PERIODS: u32 = 5;
 
-/// The sizes and moves that this node knows. Clones share them. By default, sizes are off.
+/// Asks the brokers, and keeps what they report. Clones share that. By default, it never connects.
 #[derive(Clone, Default)]
-pub struct Sizes {
+pub struct BrokerClient {
     origin: Origin,
     moves: Arc<ArcSwap<Moves>>,
     pub(crate) log_ends: Option<Arc<LogEndClient>>,
@@ -64,8 +64,8 @@ enum Origin {
     Brokers(Arc<Collector>, Duration),
 }
 
-impl Sizes {
-    pub fn new(config: Option<&SizesConfig>, handle: &Handle) -> Self {
+impl BrokerClient {
+    pub fn new(config: Option<&BrokersConfig>, handle: &Handle) -> Self {
         let cluster = handle.view().image.cluster_id().clone();
         let origin = config.map_or(Origin::Off, |config| {
             let handle = handle.clone();
@@ -95,7 +95,7 @@ impl Sizes {
         !matches!(self.origin, Origin::Off)
     }
 
-    /// Whether the controller finds the brokers' listener itself. See [`SizesConfig::is_automatic`].
+    /// Whether the controller finds the brokers' listener itself. See [`BrokersConfig::is_automatic`].
     pub fn is_automatic(&self) -> bool {
         self.log_ends.as_ref().is_some_and(|it| it.is_automatic())
     }
@@ -118,7 +118,7 @@ impl Sizes {
 
     /// Returns sizes for a plan. Those of every responsive broker are measured after this call,
     /// and any other broker has an error.
-    pub async fn fresh(&self) -> Snapshot {
+    pub async fn fresh_sizes(&self) -> Snapshot {
         let started = uptime();
         let mut snapshot = self.not_older_than(Duration::ZERO, PLAN_WAIT).await;
         if matches!(self.origin, Origin::Brokers(..)) {
@@ -128,7 +128,7 @@ impl Sizes {
     }
 
     /// Returns sizes for a listing, which clients may poll.
-    pub async fn recent(&self, image: &Image) -> Snapshot {
+    pub async fn recent_sizes(&self, image: &Image) -> Snapshot {
         let max_age = period(image.counts().partitions);
         self.not_older_than(max_age, LISTING_WAIT).await
     }
@@ -140,7 +140,7 @@ impl Sizes {
     }
 
     /// Returns the sizes from the last round, without waiting for any broker.
-    pub fn latest(&self) -> Snapshot {
+    pub fn latest_sizes(&self) -> Snapshot {
         self.snapshot(Scope::All)
     }
 
@@ -151,7 +151,7 @@ impl Sizes {
             Origin::Brokers(_, interval) if image.moving_partitions().next().is_some() => {
                 self.not_older_than(*interval, LISTING_WAIT).await
             }
-            _ => self.recent(image).await,
+            _ => self.recent_sizes(image).await,
         };
         self.latest_copies()
     }
@@ -164,7 +164,7 @@ impl Sizes {
     /// Like [`Self::copies`], without waiting for any broker.
     pub fn latest_copies(&self) -> Copies {
         Copies {
-            sizes: self.latest(),
+            sizes: self.latest_sizes(),
             moving: self.samples(),
             moves: self.moves.load_full(),
             now: Instant::now(),

@@ -6,8 +6,8 @@ use dmq_metadata::{
 };
 
 use super::*;
-use crate::sizes::Report;
-use crate::sizes::fixture::{Cluster, key};
+use crate::brokers::Report;
+use crate::brokers::fixture::{Cluster, key};
 
 const MB: u64 = 1_000_000;
 

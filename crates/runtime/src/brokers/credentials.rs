@@ -7,18 +7,18 @@ use dmq_kafka::client::Login;
 use dmq_settings::table::KAFKA_BROKERS_SASL_PASSWORD_FILE;
 use rustls::ClientConfig;
 
-use crate::config::{SizesConfig, file_watcher};
+use crate::config::{BrokersConfig, file_watcher};
 use crate::net::tls::kafka::client as tls;
 
 const PASSWORD_BYTES_MAX: u32 = 16 << 10;
 
 /// Checks that the certificates and the password are usable. Blocks while it reads them.
-pub fn check_files(config: &SizesConfig) -> Result<(), String> {
+pub fn check_files(config: &BrokersConfig) -> Result<(), String> {
     read_files(config).map(drop)
 }
 
 pub(super) fn read_files(
-    config: &SizesConfig,
+    config: &BrokersConfig,
 ) -> Result<(Option<ClientConfig>, Option<Login>), String> {
     let tls = config.tls.as_ref().map(tls::load).transpose();
     let login = config.login.as_ref().map(|login| {

@@ -13,14 +13,14 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use uuid::Uuid;
 
-use crate::config::SizesConfig;
+use crate::config::BrokersConfig;
 use crate::handle::CommandRequest;
 
 const TOPIC: TopicId = TopicId(Uuid::from_u128(100));
 pub(super) const VERSIONS: &[u8] = b"\0\0\0\x12\0\0\0\0\0\x01\0\x23\0\x01\0\x05";
 
-pub(super) fn config(listener: Option<&str>) -> SizesConfig {
-    SizesConfig {
+pub(super) fn config(listener: Option<&str>) -> BrokersConfig {
+    BrokersConfig {
         listener: listener.map(|name| name.parse().unwrap()),
         interval: Duration::from_hours(1),
         election_wait: Duration::ZERO,

@@ -3,7 +3,7 @@
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::sizes::fixture::{Cluster, accept, config, key, respond};
+use crate::brokers::fixture::{Cluster, accept, config, key, respond};
 
 const TOPIC_AUTHORIZATION_FAILED: u8 = 29;
 

@@ -3,10 +3,10 @@
 use tokio::net::{TcpListener, TcpSocket};
 
 use super::*;
+use crate::brokers::fixture::{Cluster, VERSIONS, accept, config, respond};
 use crate::config::{BrokerTls, TlsFile};
-use crate::sizes::fixture::{Cluster, VERSIONS, accept, config, respond};
 
-fn with_tls(config: SizesConfig) -> SizesConfig {
+fn with_tls(config: BrokersConfig) -> BrokersConfig {
     let tls = Some(BrokerTls {
         authorities: TlsFile {
             setting: "",
@@ -15,7 +15,7 @@ fn with_tls(config: SizesConfig) -> SizesConfig {
         identity: None,
         verifies_hostname: true,
     });
-    SizesConfig { tls, ..config }
+    BrokersConfig { tls, ..config }
 }
 
 /// Returns a broker whose listeners have these protocols and ports, and are all called `BROKER`.
@@ -30,7 +30,7 @@ fn broker(listeners: &[(&str, u16)]) -> Broker {
     broker
 }
 
-fn ports(config: &SizesConfig, broker: &Broker) -> Result<Vec<u16>, String> {
+fn ports(config: &BrokersConfig, broker: &Broker) -> Result<Vec<u16>, String> {
     Ok(listeners(config, broker)?
         .iter()
         .map(|it| it.port)
