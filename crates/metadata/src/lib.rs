@@ -18,6 +18,7 @@
 //! - `size`, `budget` and `dedup_limits`: memory estimates and limits.
 //! - `health`: the definition of each partition state.
 //! - `audit`: the events that a node logs.
+//! - `fixtures`: a cluster for the tests of any crate, behind the feature of the same name.
 //!
 //! Applying an entry must give the same outcome on every node, with every version and database.
 //! This crate therefore uses no clocks, unseeded randomness, floating point or hash maps.
@@ -38,6 +39,8 @@ mod election;
 mod eligibility;
 pub mod encoding;
 mod envelope;
+#[cfg(any(test, feature = "fixtures"))]
+pub mod fixtures;
 mod group;
 mod hash;
 mod health;

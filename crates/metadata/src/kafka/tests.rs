@@ -5,37 +5,20 @@ use std::ops::Range;
 
 use dmq_ids::Rng;
 
-use super::{BATCH_RECORDS, BrokerFeature, Registration, Span, TopicEdit, Voter};
+use super::{BATCH_RECORDS, Registration, Span, TopicEdit};
 use crate::RejectionCode::{InvalidRegistration, InvalidRequest, UnsupportedVersion};
+pub(crate) use crate::fixtures::{enable, kafka_broker, serving, serving_at, voters};
 use crate::tests::fixtures::{
-    Cluster, by_name, configure, create, create_topic, delete, register, registration, set,
+    Cluster, by_name, configure, create, create_topic, delete, feature, register, set,
 };
 use crate::{
     Batch, BrokerId, Command, ConfigAction, ConfirmKafkaRecovery, CreatePartitions, CreateTopic,
-    DeleteTopic, DirectoryId, EnableKafka, FeatureLevel, Image, LogIndex, NodeId, Noop, Operation,
-    RegisterBroker, Reply, SetKafkaVoters, TopicConfigs, UnregisterBroker, WallTime, snapshot,
-    start_new_history_at,
+    DeleteTopic, DirectoryId, FeatureLevel, Image, LogIndex, Noop, Operation, Reply,
+    SetKafkaVoters, TopicConfigs, UnregisterBroker, WallTime, snapshot, start_new_history_at,
 };
 
 /// The distance between the first offsets of consecutive incarnations.
 const GAP: u64 = 1 << 40;
-
-pub(crate) fn voters(nodes: &[u32]) -> Vec<Voter> {
-    let voter = |node: &u32| Voter {
-        node: NodeId(*node),
-        directory: DirectoryId::from_u128(u128::from(*node)),
-        listener: "CONTROLLER".parse().unwrap(),
-        host: format!("node-{node}").parse().unwrap(),
-        port: 9093,
-    };
-    nodes.iter().map(voter).collect()
-}
-
-/// Enables Kafka with node 1 as voter 9001.
-pub(crate) fn enable() -> Command {
-    let (id_base, voters) = (9000, voters(&[1]));
-    Command::EnableKafka(EnableKafka { id_base, voters })
-}
 
 pub(crate) fn set_voters(nodes: &[u32]) -> Command {
     let voters = voters(nodes);
@@ -44,45 +27,6 @@ pub(crate) fn set_voters(nodes: &[u32]) -> Command {
 
 pub(crate) fn confirm() -> Command {
     Command::ConfirmKafkaRecovery(ConfirmKafkaRecovery)
-}
-
-fn feature(name: &str, min: i16, max: i16) -> BrokerFeature {
-    let name = name.to_owned();
-    BrokerFeature { name, min, max }
-}
-
-/// Returns the registration of a Kafka 4.0 broker with one log directory.
-pub(crate) fn kafka_broker(id: u32) -> RegisterBroker {
-    let kafka = Registration {
-        features: vec![
-            feature("metadata.version", 7, 25),
-            feature("eligible.leader.replicas.version", 0, 1),
-            feature("group.version", 0, 1),
-            feature("kraft.version", 0, 1),
-            feature("transaction.version", 0, 2),
-        ],
-        directories: vec![DirectoryId::from_u128(1000 + u128::from(id))],
-        cordoned: Vec::new(),
-    };
-    RegisterBroker {
-        kafka: Some(Box::new(kafka)),
-        ..registration(id)
-    }
-}
-
-/// Creates a cluster that serves Kafka, with Kafka brokers 1 to `count` unfenced.
-pub(crate) fn serving(count: u32) -> Cluster {
-    serving_at(FeatureLevel::MAX, count)
-}
-
-pub(crate) fn serving_at(level: FeatureLevel, count: u32) -> Cluster {
-    let mut cluster = Cluster::at_level(level);
-    cluster.expect(enable());
-    for id in 1..=count {
-        cluster.expect(Command::RegisterBroker(kafka_broker(id)));
-        cluster.unfence(id);
-    }
-    cluster
 }
 
 /// Starts a new incarnation, as a forced recovery does.
