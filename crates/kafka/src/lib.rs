@@ -13,8 +13,6 @@ mod failure;
 #[cfg(any(test, feature = "fake-broker"))]
 pub mod fake;
 pub mod fetch;
-#[cfg(test)]
-mod fixtures;
 mod frame;
 mod length_check;
 pub mod log;

@@ -1,9 +1,6 @@
 //! Checks that [`Footprint`] covers what large requests really allocate.
 #![allow(clippy::unwrap_used, reason = "test code")]
 
-#[path = "../src/fixtures.rs"]
-mod fixtures;
-
 use std::cell::Cell;
 
 use bytes::Bytes;
@@ -11,10 +8,8 @@ use dmq_kafka::auth::Access;
 use dmq_kafka::messages::{self, RequestHeader, TopicName};
 use dmq_kafka::protocol::{self, Encodable as _, StrBytes};
 use dmq_kafka::{Body, Context, Failure, Footprint, Quorum};
-use dmq_metadata::{
-    BrokerId, BrokerSession, Command, EnableKafka, FeatureLevel, Image, NodeId, Term, TopicId,
-    apply,
-};
+use dmq_metadata::fixtures::{apply_next, envelope, serving};
+use dmq_metadata::{Command, Image, NodeId, Term, TopicId};
 use peak_alloc::PeakAlloc;
 use uuid::Uuid;
 
@@ -30,29 +25,16 @@ struct Controller {
 
 impl Controller {
     fn new() -> Self {
-        let mut controller = Self {
-            image: Image::new("dmq".parse().unwrap()),
+        let mut cluster = serving(0);
+        cluster.start_broker(0);
+        Self {
+            image: cluster.image,
             topics: Cell::new(1_000),
-        };
-        let voters = vec![fixtures::voter(1, 9_093)];
-        let (id_base, broker_id) = (9_000, BrokerId(0));
-        for command in [
-            Command::SetFeatureLevel(FeatureLevel::MAX),
-            Command::EnableKafka(EnableKafka { id_base, voters }),
-            Command::RegisterBroker(fixtures::registration(0)),
-        ] {
-            controller.run(command).unwrap();
         }
-        let epoch = controller.image.broker(broker_id).unwrap().epoch;
-        let unfence = Command::UnfenceBroker(BrokerSession { broker_id, epoch });
-        controller.run(unfence).unwrap();
-        controller
     }
 
     fn run(&mut self, command: Command) -> dmq_kafka::Outcome {
-        let envelope = fixtures::envelope(command, 0);
-        let index = self.image.index().next();
-        let applied = apply(&mut self.image, index, &envelope).unwrap();
+        let applied = apply_next(&mut self.image, &envelope(command));
         applied.outcome.map_err(Failure::from)
     }
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use dmq_checkers::operation::{Call, Moment, Operation, Outcome, REPLICAS};
 use dmq_checkers::{CommittedLog, expected_responses};
+use dmq_metadata::fixtures;
 use dmq_metadata::{
     BrokerEpoch, BrokerId, BrokerSession, ClusterId, Command, Envelope, FeatureLevel, Fingerprint,
-    Idempotency, IdempotencyKey, Image, LogIndex, LogTime, Principal, Reply, RequestId,
-    TopicCreated, TopicId, WallTime,
+    Idempotency, IdempotencyKey, Image, LogIndex, LogTime, Principal, Reply, TopicCreated, TopicId,
 };
 use dmq_raft::{Entry, EntryKind, Term};
 use serde_json::{Value, to_string};
@@ -233,14 +233,7 @@ pub(crate) fn operation(
 
 fn controller(command: Command) -> Envelope {
     Envelope {
-        request_id: RequestId(Uuid::nil()),
         principal: Principal::controller(),
-        idempotency: None,
-        log_time: LogTime(0),
-        wall_clock: WallTime(0),
-        seed: 0,
-        is_admin: false,
-        state_budget: None,
-        command,
+        ..fixtures::envelope(command)
     }
 }

@@ -5,11 +5,11 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use dmq_metadata::encoding::{decode_changes, decode_outcome, encode_changes, encode_outcome};
+use dmq_metadata::fixtures::{Cluster, by_name, create_topic, registration};
 use dmq_metadata::{
     Applied, BrokerEpoch, BrokerId, BrokerSession, ClusterId, Command, CreateTopic, Election,
-    Envelope, FeatureLevel, Host, Image, LogTime, PartitionId, Principal, RegisterBroker,
-    RequestId, TopicConfigs, TopicId, TopicLayout, TopicName, TopicRef, UnregisterBroker,
-    UpdateLeader, WallTime, apply,
+    Envelope, FeatureLevel, Image, PartitionId, RegisterBroker, TopicId, TopicLayout,
+    UnregisterBroker, UpdateLeader, apply,
 };
 use uuid::Uuid;
 
@@ -114,40 +114,26 @@ pub(super) struct Fixture {
 pub(super) fn fixture() -> &'static Fixture {
     static FIXTURE: OnceLock<Fixture> = OnceLock::new();
     FIXTURE.get_or_init(|| {
-        let mut fixture = Fixture {
-            image: Image::new(name(ClusterId::parse("dmq"))),
-            envelopes: Vec::new(),
-            applied: Vec::new(),
+        let mut cluster = Cluster {
+            log_time: 7,
+            ..Cluster::empty()
         };
-        for command in commands() {
-            let envelope = envelope(command);
-            let index = fixture.image.index().next();
-            let applied = apply(&mut fixture.image, index, &envelope);
-            let applied = applied.unwrap_or_else(|error| panic!("{error}"));
-            fixture.envelopes.push(envelope);
-            fixture.applied.push(applied);
+        let envelopes: Vec<_> = commands()
+            .into_iter()
+            .map(|it| cluster.envelope(it))
+            .collect();
+        let applied = envelopes.iter().map(|it| cluster.apply(it)).collect();
+        Fixture {
+            image: cluster.image,
+            envelopes,
+            applied,
         }
-        fixture
     })
 }
 
 /// Unwraps a result built from trusted test data.
 fn name<T, E: std::fmt::Display>(parsed: Result<T, E>) -> T {
     parsed.unwrap_or_else(|error| panic!("{error}"))
-}
-
-fn envelope(command: Command) -> Envelope {
-    Envelope {
-        request_id: RequestId(Uuid::from_u128(1)),
-        principal: Principal::anonymous(),
-        idempotency: None,
-        log_time: LogTime(7),
-        wall_clock: WallTime(1_700_000_000_000),
-        seed: 7,
-        is_admin: false,
-        state_budget: None,
-        command,
-    }
 }
 
 fn commands() -> Vec<Command> {
@@ -172,13 +158,12 @@ fn commands() -> Vec<Command> {
     for (number, layout) in (1_u128..).zip(layouts) {
         commands.push(Command::CreateTopic(CreateTopic {
             topic_id: TopicId(Uuid::from_u128(number << 8 | 0x42)),
-            name: name(TopicName::parse(&format!("topic-{number}"))),
             layout,
-            configs: TopicConfigs::default(),
+            ..create_topic(&format!("topic-{number}"), 1, 1)
         }));
     }
     commands.push(Command::UpdateLeader(UpdateLeader {
-        topic: TopicRef::Name(name(TopicName::parse("topic-1"))),
+        topic: by_name("topic-1"),
         partition_id: PartitionId(0),
         election: Election::Preferred,
         leader_epoch: None,
@@ -195,17 +180,10 @@ fn commands() -> Vec<Command> {
 
 fn register(number: u32) -> Command {
     Command::RegisterBroker(RegisterBroker {
-        broker_id: BrokerId(number),
         cluster_id: Some(name(ClusterId::parse("dmq"))),
         incarnation: None,
-        host: name(Host::parse("localhost")),
         port: 9000,
-        rack: None,
-        listeners: Vec::new(),
-        features: None,
-        previous_epoch: None,
-        live_from_epoch: None,
-        kafka: None,
+        ..registration(number)
     })
 }
 

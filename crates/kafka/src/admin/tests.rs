@@ -10,10 +10,9 @@ mod wording;
 
 use std::cell::Cell;
 
-use dmq_metadata::kafka::Voter;
+use dmq_metadata::fixtures;
 use dmq_metadata::{
-    BrokerId, BrokerIncarnation, BrokerSession, Command, DirectoryId, EnableKafka, FeatureLevel,
-    Image, NodeId, Partition, RegisterBroker, Term, TopicId, apply, preview,
+    BrokerId, BrokerSession, Command, EnableKafka, Image, NodeId, Partition, Term, TopicId, preview,
 };
 use kafka_protocol::ResponseError as Error;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
@@ -46,7 +45,6 @@ use crate::admin;
 use crate::auth::{ANONYMOUS, Access, Client, Policy};
 use crate::context::{Context, Quorum, ReplicaState};
 use crate::failure::Failure;
-use crate::fixtures;
 use crate::plan::Plan;
 
 /// A quorum of nodes 1 and 2, as node 1 sees it, with the active brokers 0, 1 and 2.
@@ -62,13 +60,13 @@ impl Cluster {
     fn new() -> Self {
         let own = ReplicaState {
             id: 9001,
-            directory: DirectoryId(Uuid::from_u128(1001)),
+            directory: fixtures::voter(1).directory,
             end_offset: 1,
             last_fetch_ms: 2,
             last_caught_up_ms: 3,
         };
         let mut cluster = Self {
-            image: Image::new("dmq".parse().unwrap()),
+            image: fixtures::Cluster::new().image,
             quorum: Quorum {
                 own: NodeId(1),
                 leader: Some(NodeId(1)),
@@ -83,43 +81,24 @@ impl Cluster {
                 ..Policy::default()
             },
         };
-        cluster.accept(Command::SetFeatureLevel(FeatureLevel::MAX));
-        let voter = |node: u32| Voter {
-            node: NodeId(node),
-            directory: DirectoryId(Uuid::from_u128(1000 + u128::from(node))),
-            listener: "CONTROLLER".parse().unwrap(),
-            host: format!("node-{node}").parse().unwrap(),
-            port: 9094,
-        };
-        let (id_base, voters) = (9000, vec![voter(1), voter(2)]);
-        cluster.accept(Command::EnableKafka(EnableKafka { id_base, voters }));
+        cluster.accept(Command::EnableKafka(EnableKafka {
+            id_base: 9000,
+            voters: fixtures::voters(&[1, 2]),
+        }));
         for id in 0..3 {
-            cluster.accept(Command::RegisterBroker(RegisterBroker {
-                broker_id: BrokerId(id),
-                cluster_id: None,
-                incarnation: Some(BrokerIncarnation(Uuid::from_u128(7))),
-                host: "broker".parse().unwrap(),
-                port: 9092,
-                rack: None,
-                listeners: Vec::new(),
-                features: None,
-                previous_epoch: None,
-                live_from_epoch: None,
-                kafka: None,
-            }));
+            cluster.accept(fixtures::register(id));
             cluster.session(Command::UnfenceBroker, id);
         }
         cluster
     }
 
     fn execute(&mut self, command: Command, validate_only: bool) -> dmq_metadata::Outcome {
-        let envelope = fixtures::envelope(command, 1);
+        let envelope = fixtures::envelope(command);
         assert!(envelope.encode().len() <= 1 << 20, "the entry is too large");
         if validate_only {
             return preview(&self.image, &envelope);
         }
-        let index = self.image.index().next();
-        apply(&mut self.image, index, &envelope).unwrap().outcome
+        fixtures::apply_next(&mut self.image, &envelope).outcome
     }
 
     fn accept(&mut self, command: Command) {
@@ -127,9 +106,7 @@ impl Cluster {
     }
 
     fn session(&mut self, command: fn(BrokerSession) -> Command, id: u32) {
-        let broker_id = BrokerId(id);
-        let epoch = self.image.broker(broker_id).unwrap().epoch;
-        self.accept(command(BrokerSession { broker_id, epoch }));
+        self.accept(command(fixtures::session(&self.image, id)));
     }
 
     fn with_context<T>(&self, run: impl FnOnce(&Context<'_>) -> T) -> T {

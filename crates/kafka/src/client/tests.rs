@@ -2,11 +2,9 @@
 
 use bytes::Bytes;
 use dmq_ids::Rng;
+use dmq_metadata::fixtures::{Cluster, create_assigned};
 use dmq_metadata::kafka::ScramMechanism::Sha256;
-use dmq_metadata::{
-    BrokerId, BrokerSession, Command, CreateTopic, FeatureLevel, Image, PartitionId, PartitionKey,
-    TopicConfigs, TopicId, TopicLayout,
-};
+use dmq_metadata::{BrokerId, Command, CreateTopic, Image, PartitionId, PartitionKey, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::describe_log_dirs_response::{
@@ -22,7 +20,6 @@ use uuid::Uuid;
 
 use super::log_dirs::{self, LogDirs, Space, Version};
 use super::{ClientError, Login, Opening, Step};
-use crate::fixtures::{envelope, registration};
 use crate::sasl::Mechanism;
 
 /// The example in RFC 7677.
@@ -159,28 +156,12 @@ fn plain_login_reports_why_it_failed() {
 
 /// Broker 1 has partitions 0 to 2 of `orders`, and broker 2 has partition 3.
 fn image() -> Image {
-    let mut image = Image::new("dmq".parse().unwrap());
-    let mut commit = |command| {
-        let index = image.index().next();
-        let applied = dmq_metadata::apply(&mut image, index, &envelope(command, 0));
-        applied.unwrap().outcome.unwrap()
-    };
-    commit(Command::SetFeatureLevel(FeatureLevel::MAX));
-    for id in [1, 2] {
-        let reply = commit(Command::RegisterBroker(registration(id)));
-        let dmq_metadata::Reply::BrokerRegistered(broker) = reply else {
-            panic!("{reply:?}")
-        };
-        let (broker_id, epoch) = (broker.id, broker.epoch);
-        commit(Command::UnfenceBroker(BrokerSession { broker_id, epoch }));
-    }
-    commit(Command::CreateTopic(CreateTopic {
+    let mut cluster = Cluster::with_brokers(2);
+    cluster.expect(Command::CreateTopic(CreateTopic {
         topic_id: ORDERS,
-        name: "orders".parse().unwrap(),
-        layout: TopicLayout::Assigned([1, 1, 1, 2].map(|id| vec![BrokerId(id)]).into()),
-        configs: TopicConfigs::default(),
+        ..create_assigned("orders", &[&[1], &[1], &[1], &[2]])
     }));
-    image
+    cluster.image
 }
 
 fn key(partition: u32) -> PartitionKey {

@@ -6,15 +6,17 @@ mod import;
 mod properties;
 
 use dmq_ids::{LogIndex, NodeId, Term};
+use dmq_metadata::fixtures::{self, apply_next, create_topic, envelope};
+use dmq_metadata::kafka::Voter;
 use dmq_metadata::{
-    Applied, BrokerId, BrokerSession, Command, CreateTopic, EnableKafka, FeatureLevel, Image, Noop,
-    TopicConfigs, TopicId, TopicLayout, UpdateKafkaHolds, apply, start_new_history_at,
+    Applied, BrokerId, BrokerSession, Command, CreateTopic, DirectoryId, EnableKafka, Envelope,
+    FeatureLevel, Image, Noop, RegisterBroker, TopicId, UpdateKafkaHolds, WallTime,
+    start_new_history_at,
 };
 use uuid::Uuid;
 
 use crate::Quorum;
 use crate::fake::{FakeBroker, FakeListener};
-use crate::fixtures::{self, registration, voter};
 
 /// A quorum of which node 1 is the leader, with three active brokers.
 struct Cluster {
@@ -44,8 +46,12 @@ impl Cluster {
 
     fn run(&mut self, command: Command) -> Applied {
         let index = self.image.index().next();
-        let envelope = fixtures::envelope(command, index.0);
-        let applied = apply(&mut self.image, index, &envelope).unwrap();
+        let envelope = Envelope {
+            wall_clock: WallTime(1_000),
+            seed: index.0,
+            ..envelope(command)
+        };
+        let applied = apply_next(&mut self.image, &envelope);
         let entry = (index, self.term, &applied.changes);
         self.node.log.append(std::iter::once(entry), &self.image);
         applied
@@ -124,6 +130,26 @@ impl Cluster {
     }
 }
 
+/// The golden records contain these values, and those of [`registration`].
+fn voter(node: u32, port: u16) -> Voter {
+    Voter {
+        directory: DirectoryId::from_u128(1_000 + u128::from(node)),
+        host: "n".parse().unwrap(),
+        port,
+        ..fixtures::voter(node)
+    }
+}
+
+/// Returns a registration over REST, which has no Kafka fields.
+fn registration(id: u32) -> RegisterBroker {
+    RegisterBroker {
+        incarnation: None,
+        host: "b".parse().unwrap(),
+        port: 9_092,
+        ..fixtures::registration(id)
+    }
+}
+
 fn enable() -> Command {
     Command::EnableKafka(EnableKafka {
         id_base: 9_000,
@@ -134,12 +160,7 @@ fn enable() -> Command {
 fn topic(name: &str, id: u128, partitions: u32) -> CreateTopic {
     CreateTopic {
         topic_id: TopicId(Uuid::from_u128(id)),
-        name: name.parse().unwrap(),
-        layout: TopicLayout::Automatic {
-            partitions,
-            replication_factor: 2,
-        },
-        configs: TopicConfigs::default(),
+        ..create_topic(name, partitions, 2)
     }
 }
 

@@ -5,15 +5,17 @@ mod examples;
 mod properties;
 mod throttles;
 
+use dmq_metadata::fixtures::{
+    self, apply_next, brokers as ids, create_assigned, envelope, isr_proposal, set,
+};
 use dmq_metadata::moves::{
     CheckKind, Goal, GoalKind, JobId, JobSpec, JobState, Jobs, Move, MoveJob,
 };
 use dmq_metadata::{
-    AlterConfigs, AlterReassignment, BrokerId, BrokerSession, ClusterId, Command, ConfigAction,
-    ConfigEdit, ConfigResource, CreateTopic, Envelope, FeatureLevel, Host, Image, IsrMember,
-    LeaderRecovery, LogTime, MIN_INSYNC_REPLICAS, Partition, PartitionId, PartitionKey, Principal,
-    RegisterBroker, Reply, RequestId, Scope, TopicConfigs, TopicId, TopicLayout, TopicName,
-    TopicRef, UpdatePartition, WallTime, apply,
+    AlterConfigs, AlterReassignment, BrokerId, BrokerSession, Command, ConfigAction, ConfigEdit,
+    ConfigResource, CreateTopic, Envelope, FeatureLevel, Image, LeaderRecovery, LogTime,
+    MIN_INSYNC_REPLICAS, Partition, PartitionId, PartitionKey, Principal, Reply, Scope,
+    TopicConfigs, TopicId, TopicRef, WallTime,
 };
 use uuid::Uuid;
 
@@ -35,10 +37,6 @@ struct Controller {
     submissions: u64,
     /// Whether the outcome of each transaction is unknown, so that its edit is lost below level 8.
     loses_edits: bool,
-}
-
-fn ids(numbers: &[u32]) -> Vec<BrokerId> {
-    numbers.iter().copied().map(BrokerId).collect()
 }
 
 fn key(topic: u32, partition: u32) -> PartitionKey {
@@ -79,48 +77,22 @@ fn targets(rows: &[&[u32]]) -> PlanRequest {
 impl Controller {
     /// The default `min.insync.replicas` is 2.
     fn new(level: u32, topics: &[&[&[u32]]]) -> Self {
-        let mut it = Self {
-            image: Image::new(ClusterId::parse("jobs").unwrap()),
+        let mut cluster = fixtures::Cluster::at_level_with_brokers(FeatureLevel(level), BROKERS);
+        cluster.expect(set("brokers/default", MIN_INSYNC_REPLICAS, "2"));
+        for (number, rows) in (0..).zip(topics) {
+            cluster.expect(Command::CreateTopic(CreateTopic {
+                topic_id: key(number, 0).0,
+                ..create_assigned(&format!("t{number}"), rows)
+            }));
+        }
+        Self {
+            image: cluster.image,
             memory: Jobs::default(),
             sizes: Snapshot::default(),
             now: LogTime(1),
             submissions: 0,
             loses_edits: false,
-        };
-        assert!(it.apply(Command::SetFeatureLevel(FeatureLevel(level))));
-        for id in 1..=BROKERS {
-            assert!(it.apply(Command::RegisterBroker(RegisterBroker {
-                broker_id: BrokerId(id),
-                cluster_id: None,
-                incarnation: None,
-                host: Host::parse(&format!("broker-{id}")).unwrap(),
-                port: 9_000,
-                rack: None,
-                listeners: Vec::new(),
-                features: None,
-                previous_epoch: None,
-                live_from_epoch: None,
-                kafka: None,
-            })));
-            it.session(id, Command::UnfenceBroker);
         }
-        assert!(it.apply(Command::AlterConfigs(AlterConfigs {
-            resource: ConfigResource::Scope(Scope::Broker(None)),
-            edits: vec![ConfigEdit {
-                name: MIN_INSYNC_REPLICAS.to_owned(),
-                action: ConfigAction::Set,
-                value: "2".to_owned(),
-            }],
-        })));
-        for (number, rows) in (0..).zip(topics) {
-            assert!(it.apply(Command::CreateTopic(CreateTopic {
-                topic_id: key(number, 0).0,
-                name: TopicName::parse(&format!("t{number}")).unwrap(),
-                layout: TopicLayout::Assigned(rows.iter().copied().map(ids).collect()),
-                configs: TopicConfigs::default(),
-            })));
-        }
-        it
     }
 
     fn is_durable(&self) -> bool {
@@ -156,18 +128,10 @@ impl Controller {
     /// Returns whether the command took effect.
     fn apply(&mut self, command: Command) -> bool {
         let envelope = Envelope {
-            request_id: RequestId::default(),
-            principal: Principal::controller(),
-            idempotency: None,
             log_time: self.now,
-            wall_clock: WallTime(0),
-            seed: 0,
-            is_admin: true,
-            state_budget: None,
-            command,
+            ..envelope(command)
         };
-        let index = self.image.index().next();
-        match apply(&mut self.image, index, &envelope).unwrap().outcome {
+        match apply_next(&mut self.image, &envelope).outcome {
             Ok(Reply::TransactionDone(done)) => done.holds,
             outcome => outcome.is_ok(),
         }
@@ -192,9 +156,7 @@ impl Controller {
     }
 
     fn session(&mut self, id: u32, command: fn(BrokerSession) -> Command) {
-        let broker_id = BrokerId(id);
-        let epoch = self.image.broker(broker_id).unwrap().epoch;
-        self.apply(command(BrokerSession { broker_id, epoch }));
+        self.apply(command(fixtures::session(&self.image, id)));
     }
 
     fn reassign(&mut self, key: PartitionKey, target: &[u32]) -> bool {
@@ -215,22 +177,8 @@ impl Controller {
             LeaderRecovery::Recovered => row.is_in_sync(**id) || self.image.is_active(**id),
             LeaderRecovery::Recovering => **id == leader,
         };
-        let isr = row.replicas.iter().filter(is_up);
-        let update = UpdatePartition {
-            topic: TopicRef::Id(key.0),
-            partition_id: key.1,
-            broker_id: leader,
-            broker_epoch: self.image.broker(leader).unwrap().epoch,
-            leader_epoch: row.leader_epoch,
-            partition_epoch: row.partition_epoch,
-            new_isr: isr
-                .map(|&broker_id| IsrMember {
-                    broker_id,
-                    broker_epoch: None,
-                })
-                .collect(),
-            recovery: LeaderRecovery::Recovered,
-        };
+        let isr: Vec<_> = row.replicas.iter().filter(is_up).copied().collect();
+        let update = isr_proposal(&self.image, row, &isr);
         self.apply(Command::UpdatePartition(update));
     }
 

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use dmq_ids::Rng;
+pub(super) use dmq_metadata::fixtures::brokers as ids;
+use dmq_metadata::fixtures::{Cluster, commit, create_topic, isr_proposal, reassign};
 use dmq_metadata::{
-    AlterReassignment, BrokerId, BrokerSession, Command, CreateTopic, Envelope, FeatureLevel,
-    Image, IsrMember, LeaderRecovery, LogTime, Partition, PartitionId, PartitionKey, Principal,
-    RegisterBroker, RequestId, TopicConfigs, TopicId, TopicLayout, TopicRef, UpdatePartition,
-    WallTime,
+    BrokerId, Command, CreateTopic, FeatureLevel, Image, Partition, PartitionId, PartitionKey,
+    TopicId, TopicLayout,
 };
 use uuid::Uuid;
 
@@ -40,10 +40,6 @@ pub(super) fn key(number: u32) -> PartitionKey {
     (TOPIC, PartitionId(number))
 }
 
-pub(super) fn ids(brokers: &[u32]) -> Vec<BrokerId> {
-    brokers.iter().copied().map(BrokerId).collect()
-}
-
 impl Kafka {
     /// Each disk has its broker and the sizes of its partitions, which are numbered in this order.
     pub(super) fn new(disks: &[(u32, Vec<u64>)]) -> Self {
@@ -51,29 +47,10 @@ impl Kafka {
     }
 
     pub(super) fn at(level: FeatureLevel, disks: &[(u32, Vec<u64>)]) -> Self {
-        let image = Image::new("dmq".parse().unwrap());
         let mut kafka = Self {
-            image,
+            image: Cluster::at_level_with_brokers(level, 3).image,
             disks: Vec::new(),
         };
-        kafka.commit(Command::SetFeatureLevel(level));
-        for broker_id in ids(&[1, 2, 3]) {
-            kafka.commit(Command::RegisterBroker(RegisterBroker {
-                broker_id,
-                cluster_id: None,
-                incarnation: None,
-                host: "localhost".parse().unwrap(),
-                port: 9092,
-                rack: None,
-                listeners: Vec::new(),
-                features: None,
-                previous_epoch: None,
-                live_from_epoch: None,
-                kafka: None,
-            }));
-            let epoch = kafka.image.broker(broker_id).unwrap().epoch;
-            kafka.commit(Command::UnfenceBroker(BrokerSession { broker_id, epoch }));
-        }
         let mut layout: Vec<Vec<BrokerId>> = Vec::new();
         for (broker, sizes) in disks {
             let numbers = u32::try_from(layout.len()).unwrap()..;
@@ -85,12 +62,12 @@ impl Kafka {
             });
             layout.extend(sizes.iter().map(|_| ids(&[*broker])));
         }
-        kafka.commit(Command::CreateTopic(CreateTopic {
+        let topic = CreateTopic {
             topic_id: TOPIC,
-            name: "t".parse().unwrap(),
             layout: TopicLayout::Assigned(layout),
-            configs: TopicConfigs::default(),
-        }));
+            ..create_topic("t", 1, 1)
+        };
+        commit(&mut kafka.image, Command::CreateTopic(topic));
         kafka
     }
 
@@ -148,47 +125,11 @@ impl Kafka {
     }
 
     pub(super) fn reassign(&mut self, number: u32, target: &[u32]) {
-        self.commit(Command::AlterReassignment(AlterReassignment {
-            topic: TopicRef::Id(TOPIC),
-            partition_id: PartitionId(number),
-            target: ids(target),
-        }));
+        commit(&mut self.image, reassign("t", number, target));
     }
 
     pub(super) fn set_isr(&mut self, number: u32, isr: &[u32]) {
-        let partition = self.partition(number);
-        let leader = self.image.broker(partition.leader.unwrap()).unwrap();
-        let member = |broker_id| IsrMember {
-            broker_id,
-            broker_epoch: None,
-        };
-        let update = UpdatePartition {
-            topic: TopicRef::Id(TOPIC),
-            partition_id: partition.partition_id,
-            broker_id: leader.id,
-            broker_epoch: leader.epoch,
-            leader_epoch: partition.leader_epoch,
-            partition_epoch: partition.partition_epoch,
-            new_isr: ids(isr).into_iter().map(member).collect(),
-            recovery: LeaderRecovery::Recovered,
-        };
-        self.commit(Command::UpdatePartition(update));
-    }
-
-    fn commit(&mut self, command: Command) {
-        let envelope = Envelope {
-            request_id: RequestId::default(),
-            principal: Principal::anonymous(),
-            idempotency: None,
-            log_time: LogTime(0),
-            wall_clock: WallTime(0),
-            seed: 0,
-            is_admin: true,
-            state_budget: None,
-            command,
-        };
-        let index = self.image.index().next();
-        let applied = dmq_metadata::apply(&mut self.image, index, &envelope);
-        applied.unwrap().outcome.unwrap();
+        let update = isr_proposal(&self.image, self.partition(number), &ids(isr));
+        commit(&mut self.image, Command::UpdatePartition(update));
     }
 }

@@ -4,14 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
+use dmq_metadata::fixtures::{self, create_topic, isr_proposal, kafka_broker, serving_at, session};
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{
-    AlterConfigs, BrokerId, BrokerIncarnation, BrokerSession, Command, ConfigAction, ConfigEdit,
-    ConfigResource, CreateTopic, DirectoryId, EnableKafka, Envelope, FeatureLevel, Image,
-    IsrMember, LeaderRecovery, Listener, LogTime, NodeId, Noop, Partition, PartitionKey, Principal,
-    RegisterBroker, RequestId, Scope, TopicConfigs, TopicId, TopicLayout, TopicRef,
-    UpdatePartition, WallTime,
+    BrokerId, BrokerIncarnation, Command, CreateTopic, FeatureLevel, Image, Noop, Partition,
+    PartitionKey, RegisterBroker, Scope, TopicConfigs, TopicId, TopicLayout,
 };
 use uuid::Uuid;
 
@@ -67,7 +64,7 @@ pub(super) struct Cluster {
 impl Cluster {
     pub(super) fn empty(brokers: u32, level: FeatureLevel) -> Self {
         let mut cluster = Self {
-            image: Image::new("dmq".parse().unwrap()),
+            image: serving_at(level, 0).image,
             now: Duration::ZERO,
             detector: StallDetector::default(),
             mode: Mode::Act,
@@ -84,16 +81,6 @@ impl Cluster {
             copied_at: BTreeMap::new(),
             readings: Vec::new(),
         };
-        cluster.commit(Command::SetFeatureLevel(level));
-        let voters = vec![Voter {
-            node: NodeId(1),
-            directory: DirectoryId::from_u128(1_000),
-            listener: "CONTROLLER".parse().unwrap(),
-            host: "localhost".parse().unwrap(),
-            port: 9193,
-        }];
-        let id_base = 9000;
-        cluster.commit(Command::EnableKafka(EnableKafka { id_base, voters }));
         (1..=brokers).for_each(|id| cluster.register(id));
         cluster
     }
@@ -126,84 +113,35 @@ impl Cluster {
         let topic_id = TopicId(Uuid::from_u128(u128::from(number) + 100));
         self.commit(Command::CreateTopic(CreateTopic {
             topic_id,
-            name: format!("t{number}").parse().unwrap(),
             layout: TopicLayout::Assigned(layout),
             configs: TopicConfigs::parse_for(&self.image, configs.iter().copied()).unwrap(),
+            ..create_topic(&format!("t{number}"), 1, 1)
         }));
         self.busy.insert(topic_id);
     }
 
     /// `None` sets the default of all brokers.
     pub(super) fn configure_broker(&mut self, id: Option<u32>, name: &str, value: &str) {
-        self.commit(Command::AlterConfigs(AlterConfigs {
-            resource: ConfigResource::Scope(Scope::Broker(id.map(BrokerId))),
-            edits: vec![ConfigEdit {
-                name: name.to_owned(),
-                action: ConfigAction::Set,
-                value: value.to_owned(),
-            }],
-        }));
+        let scope = Scope::Broker(id.map(BrokerId));
+        self.commit(fixtures::set(&scope.to_string(), name, value));
     }
 
+    /// Registers and unfences a new instance of the broker.
     pub(super) fn register(&mut self, id: u32) {
-        let listener = Listener {
-            name: "BROKER".parse().unwrap(),
-            host: "localhost".parse().unwrap(),
-            port: 9092,
-            security_protocol: "PLAINTEXT".parse().unwrap(),
-        };
-        let features = FEATURES.iter().map(|feature| BrokerFeature {
-            name: feature.name.to_owned(),
-            min: 0,
-            max: i16::MAX,
-        });
-        let mut registration = Registration {
-            features: features.collect(),
-            directories: vec![DirectoryId::from_u128(2_000 + u128::from(id))],
-            cordoned: Vec::new(),
-        };
-        registration.features.sort_by_key(|it| it.name.clone());
         let incarnation = Uuid::from_u128(self.image.index().0.into());
         self.commit(Command::RegisterBroker(RegisterBroker {
-            broker_id: BrokerId(id),
-            cluster_id: None,
             incarnation: Some(BrokerIncarnation(incarnation)),
-            host: listener.host.clone(),
-            port: listener.port,
-            rack: None,
-            listeners: vec![listener],
-            features: None,
-            previous_epoch: None,
-            live_from_epoch: None,
-            kafka: Some(Box::new(registration)),
+            ..kafka_broker(id)
         }));
-        self.commit(Command::UnfenceBroker(self.session(BrokerId(id))));
+        self.commit(Command::UnfenceBroker(session(&self.image, id)));
     }
 
     pub(super) fn fence(&mut self, id: u32) {
-        self.commit(Command::FenceBroker(self.session(BrokerId(id))));
-    }
-
-    fn session(&self, broker_id: BrokerId) -> BrokerSession {
-        let epoch = self.image.broker(broker_id).unwrap().epoch;
-        BrokerSession { broker_id, epoch }
+        self.commit(Command::FenceBroker(session(&self.image, id)));
     }
 
     pub(super) fn commit(&mut self, command: Command) {
-        let envelope = Envelope {
-            request_id: RequestId(Uuid::nil()),
-            principal: Principal::anonymous(),
-            idempotency: None,
-            log_time: LogTime(0),
-            wall_clock: WallTime(0),
-            seed: 0,
-            is_admin: true,
-            state_budget: None,
-            command,
-        };
-        let index = self.image.index().next();
-        let applied = dmq_metadata::apply(&mut self.image, index, &envelope);
-        applied.unwrap().outcome.unwrap();
+        fixtures::commit(&mut self.image, command);
     }
 
     /// Replaces the broker's faults.
@@ -361,20 +299,11 @@ impl Cluster {
         };
         let isr: Vec<BrokerId> = row.replicas.iter().copied().filter(belongs).collect();
         if isr != row.isr {
-            let member = |broker_id| IsrMember {
-                broker_id,
-                broker_epoch: None,
-            };
-            self.commit(Command::UpdatePartition(UpdatePartition {
-                topic: TopicRef::Id(row.topic_id),
-                partition_id: row.partition_id,
-                broker_id: leader,
-                broker_epoch: self.session(leader).epoch,
-                leader_epoch: row.leader_epoch,
-                partition_epoch: row.partition_epoch,
-                new_isr: isr.into_iter().map(member).collect(),
-                recovery: LeaderRecovery::Recovered,
-            }));
+            self.commit(Command::UpdatePartition(isr_proposal(
+                &self.image,
+                row,
+                &isr,
+            )));
         }
     }
 }

@@ -4,12 +4,12 @@ use std::fs;
 use std::path::PathBuf;
 
 use dmq_kafka::fake::FakeListener;
-use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
+use dmq_metadata::fixtures::{
+    self, apply_next, configure, create_topic, envelope, kafka_broker, voters,
+};
 use dmq_metadata::{
-    AlterConfigs, BrokerId, BrokerIncarnation, BrokerSession, Command, ConfigAction, ConfigEdit,
-    ConfigResource, CreateTopic, DirectoryId, EnableKafka, Envelope, FeatureLevel, Image, Listener,
-    LogIndex, LogTime, NodeId, Principal, RegisterBroker, RequestId, Scope, Term, TopicConfigs,
-    TopicId, TopicLayout, TopicRef, WallTime, apply, start_new_history_at,
+    BrokerSession, Command, ConfigAction, CreateTopic, EnableKafka, Envelope, Image, Listener,
+    LogIndex, Term, TopicId, WallTime, start_new_history_at,
 };
 use uuid::Uuid;
 
@@ -26,17 +26,10 @@ pub(super) struct Quorum {
 
 impl Quorum {
     pub(super) fn new(id_base: i32) -> Self {
-        let mut quorum = Self::of(Image::new("dmq".parse().unwrap()));
-        quorum.run(Command::SetFeatureLevel(FeatureLevel::MAX));
-        let voters = vec![Voter {
-            node: NodeId(1),
-            directory: DirectoryId::from_u128(900),
-            listener: "CONTROLLER".parse().unwrap(),
-            host: "n".parse().unwrap(),
-            port: 9_093,
-        }];
-        quorum.run(Command::EnableKafka(EnableKafka { id_base, voters }));
-        let mut quorum = Self::of(quorum.image);
+        let mut cluster = fixtures::Cluster::new();
+        let voters = voters(&[1]);
+        cluster.expect(Command::EnableKafka(EnableKafka { id_base, voters }));
+        let mut quorum = Self::of(cluster.image);
         for id in 1..=3 {
             quorum.run(registration(id));
             quorum.run(Command::UnfenceBroker(quorum.session(id)));
@@ -69,37 +62,24 @@ impl Quorum {
     pub(super) fn try_run(&mut self, command: Command) -> dmq_metadata::Outcome {
         let index = self.image.index().next();
         let envelope = Envelope {
-            request_id: RequestId::default(),
-            principal: Principal::anonymous(),
-            idempotency: None,
-            log_time: LogTime(0),
             wall_clock: WallTime(self.time),
             seed: index.0,
-            is_admin: true,
-            state_budget: None,
-            command,
+            ..envelope(command)
         };
-        let applied = apply(&mut self.image, index, &envelope).unwrap();
+        let applied = apply_next(&mut self.image, &envelope);
         let entry = (index, Term(index.0), &applied.changes);
         self.node.log.append(std::iter::once(entry), &self.image);
         applied.outcome
     }
 
     pub(super) fn session(&self, id: u32) -> BrokerSession {
-        let (broker_id, broker) = (BrokerId(id), self.image.broker(BrokerId(id)));
-        let epoch = broker.unwrap().epoch;
-        BrokerSession { broker_id, epoch }
+        fixtures::session(&self.image, id)
     }
 
     pub(super) fn create(&mut self, name: &str, partitions: u32) {
         self.run(Command::CreateTopic(CreateTopic {
             topic_id: TopicId(Uuid::from_u128(200 + u128::from(self.image.index().0))),
-            name: name.parse().unwrap(),
-            layout: TopicLayout::Automatic {
-                partitions,
-                replication_factor: 3,
-            },
-            configs: TopicConfigs::default(),
+            ..create_topic(name, partitions, 3)
         }));
     }
 
@@ -108,16 +88,9 @@ impl Quorum {
     }
 
     pub(super) fn edit(&mut self, resource: &str, action: ConfigAction, name: &str, value: &str) {
-        let topic = |_| ConfigResource::Topic(TopicRef::Name(resource.parse().unwrap()));
-        let edit = ConfigEdit {
-            name: name.to_owned(),
-            action,
-            value: value.to_owned(),
-        };
-        self.run(Command::AlterConfigs(AlterConfigs {
-            resource: Scope::parse(resource).map_or_else(topic, ConfigResource::Scope),
-            edits: vec![edit],
-        }));
+        self.run(Command::AlterConfigs(configure(
+            resource, action, name, value,
+        )));
     }
 
     pub(super) fn batches(&self) -> Vec<Vec<u8>> {
@@ -126,35 +99,16 @@ impl Quorum {
     }
 }
 
+/// Kafka's records have no address other than the listeners.
 fn registration(id: u32) -> Command {
-    let features = FEATURES.iter().map(|feature| BrokerFeature {
-        name: feature.name.to_owned(),
-        min: 0,
-        max: feature.max,
-    });
-    let kafka = Registration {
-        features: features.collect(),
-        directories: vec![DirectoryId::from_u128(1_000 + u128::from(id))],
-        cordoned: Vec::new(),
-    };
-    Command::RegisterBroker(RegisterBroker {
-        broker_id: BrokerId(id),
-        cluster_id: None,
-        incarnation: Some(BrokerIncarnation(Uuid::from_u128(id.into()))),
-        host: "b".parse().unwrap(),
-        port: 9_092,
-        rack: None,
-        listeners: vec![Listener {
-            name: "PLAINTEXT".parse().unwrap(),
-            host: "b".parse().unwrap(),
-            port: 9_092,
-            security_protocol: "PLAINTEXT".parse().unwrap(),
-        }],
-        features: None,
-        previous_epoch: None,
-        live_from_epoch: None,
-        kafka: Some(Box::new(kafka)),
-    })
+    let mut broker = kafka_broker(id);
+    broker.listeners = vec![Listener {
+        name: "PLAINTEXT".parse().unwrap(),
+        host: broker.host.clone(),
+        port: broker.port,
+        security_protocol: "PLAINTEXT".parse().unwrap(),
+    }];
+    Command::RegisterBroker(broker)
 }
 
 /// The brokers' directories.

@@ -5,10 +5,8 @@ use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
 use dmq_ids::Rng;
-use dmq_metadata::kafka::Voter;
-use dmq_metadata::{
-    Command, DirectoryId, EnableKafka, FeatureLevel, Image, NodeId, Term, TopicId, apply,
-};
+use dmq_metadata::fixtures::{apply_next, envelope, serving};
+use dmq_metadata::{Command, Image, NodeId, Term, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{
@@ -22,7 +20,6 @@ use uuid::Uuid;
 use super::{Body, Header, Request};
 use crate::api::APIS;
 use crate::auth::Access;
-use crate::fixtures;
 use crate::frame::{FrameError, REQUEST_BYTES_MAX, request_length};
 use crate::length_check::tests::{every_version, random_body};
 use crate::quota::Usage;
@@ -41,36 +38,19 @@ pub(crate) struct Controller {
 
 impl Controller {
     pub(crate) fn new() -> Self {
-        let mut controller = Self {
-            image: Image::new("dmq".parse().unwrap()),
+        Self {
+            image: serving(0).image,
             failure: None,
             now: Duration::ZERO,
             usage: Usage::new(Duration::from_secs(10)),
-        };
-        let voters = vec![Voter {
-            node: NodeId(1),
-            directory: DirectoryId::from_u128(1_001),
-            listener: "CONTROLLER".parse().unwrap(),
-            host: "n".parse().unwrap(),
-            port: 9_093,
-        }];
-        let id_base = 9_000;
-        for command in [
-            Command::SetFeatureLevel(FeatureLevel::MAX),
-            Command::EnableKafka(EnableKafka { id_base, voters }),
-        ] {
-            controller.run(command).unwrap();
         }
-        controller
     }
 
     pub(crate) fn run(&mut self, command: Command) -> Outcome {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
-        let envelope = fixtures::envelope(command, 0);
-        let index = self.image.index().next();
-        let applied = apply(&mut self.image, index, &envelope).unwrap();
+        let applied = apply_next(&mut self.image, &envelope(command));
         applied.outcome.map_err(Failure::from)
     }
 

@@ -1,59 +1,21 @@
 //! Tests of the exported files and of the report.
 
 use dmq_ids::{LogIndex, Rng};
-use dmq_metadata::{
-    AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, CreateTopic, EnableKafka,
-    FeatureLevel, Scope, SetQuarantine, TopicConfigs, TopicId, TopicLayout, apply,
-    start_new_history_at,
-};
+use dmq_metadata::fixtures::{Cluster, commit, create, set};
+use dmq_metadata::{Command, EnableKafka, SetQuarantine, start_new_history_at};
 use kafka_protocol::messages::VotersRecord;
 use kafka_protocol::protocol::Decodable as _;
 use kafka_protocol::records::RecordBatchDecoder;
-use uuid::Uuid;
 
 use super::*;
-use crate::{Snapshot, fixtures};
-
-fn run(image: &mut Image, command: Command) {
-    let envelope = fixtures::envelope(command, 0);
-    let index = image.index().next();
-    apply(image, index, &envelope).unwrap().outcome.unwrap();
-}
-
-fn set(image: &mut Image, scope: Scope, name: &str, value: &str) {
-    let alter = AlterConfigs {
-        resource: ConfigResource::Scope(scope),
-        edits: vec![ConfigEdit {
-            name: name.to_owned(),
-            action: ConfigAction::Set,
-            value: value.to_owned(),
-        }],
-    };
-    run(image, Command::AlterConfigs(alter));
-}
+use crate::Snapshot;
 
 /// Returns a cluster with one topic on broker 7, which registered over REST.
 fn without_kafka() -> Image {
-    let mut image = Image::new("dmq".parse().unwrap());
-    run(&mut image, Command::SetFeatureLevel(FeatureLevel::MAX));
-    let register = fixtures::registration(7);
-    run(&mut image, Command::RegisterBroker(register));
-    let session = dmq_metadata::BrokerSession {
-        broker_id: BrokerId(7),
-        epoch: image.broker(BrokerId(7)).unwrap().epoch,
-    };
-    run(&mut image, Command::UnfenceBroker(session));
-    let topic = CreateTopic {
-        topic_id: TopicId(Uuid::from_u128(200)),
-        name: "orders".parse().unwrap(),
-        layout: TopicLayout::Automatic {
-            partitions: 2,
-            replication_factor: 1,
-        },
-        configs: TopicConfigs::default(),
-    };
-    run(&mut image, Command::CreateTopic(topic));
-    image
+    let mut cluster = Cluster::new();
+    cluster.start_broker(7);
+    cluster.expect(create("orders", 2, 1));
+    cluster.image
 }
 
 fn with_kafka(mut image: Image) -> Image {
@@ -62,7 +24,7 @@ fn with_kafka(mut image: Image) -> Image {
         id_base: 9_000,
         voters: vec![voter(&node, DirectoryId::from_u128(500), &listener()).1],
     };
-    run(&mut image, Command::EnableKafka(enable));
+    commit(&mut image, Command::EnableKafka(enable));
     image
 }
 
@@ -162,22 +124,23 @@ fn controller_is_parsed_as_kafka_writes_it() {
 #[test]
 fn report_names_what_is_left_behind_but_no_controller_config() {
     let mut image = without_kafka();
-    set(&mut image, Scope::Broker(None), "log.segment.bytes", "14");
-    set(
+    commit(
         &mut image,
-        Scope::User(None),
-        "controller_mutation_rate",
-        "5",
+        set("brokers/default", "log.segment.bytes", "14"),
+    );
+    commit(
+        &mut image,
+        set("users/default", "controller_mutation_rate", "5"),
     );
     let mut image = with_kafka(image);
-    set(&mut image, Scope::Broker(None), "num.partitions", "12");
+    commit(&mut image, set("brokers/default", "num.partitions", "12"));
     let cordon = dmq_metadata::SetCordon {
         broker_id: BrokerId(7),
         cordoned: true,
     };
-    run(&mut image, Command::SetCordon(cordon));
+    commit(&mut image, Command::SetCordon(cordon));
     let demote = Command::demote(&image, BrokerId(7));
-    run(&mut image, demote);
+    commit(&mut image, demote);
 
     let lines = left_behind(&image);
     let starts = [
@@ -199,7 +162,7 @@ fn quarantine_leaves_no_trace_in_an_export_or_after_its_release() {
     let exported = |image: &Image| values(export(image, 3, "1@a:1").unwrap().checkpoint);
     let served = |image: &Image| values(Snapshot::encode(image, Term(3)).bytes);
     let before = image.clone();
-    run(&mut image, SetQuarantine::manual(BrokerId(7), ""));
+    commit(&mut image, SetQuarantine::manual(BrokerId(7), ""));
     assert_ne!(served(&image), served(&before));
     assert_eq!(exported(&image), exported(&before));
     let report = left_behind(&image).concat();
@@ -207,6 +170,6 @@ fn quarantine_leaves_no_trace_in_an_export_or_after_its_release() {
         report.contains("quarantine of broker 7 is dropped"),
         "{report}"
     );
-    run(&mut image, SetQuarantine::release(BrokerId(7)));
+    commit(&mut image, SetQuarantine::release(BrokerId(7)));
     assert_eq!(served(&image), served(&before));
 }

@@ -259,14 +259,7 @@ fn job_warns_when_another_client_replaces_its_throttle() {
     asked.throttle = Some(5000);
     let id = it.submit(&asked, 1);
     it.run(id);
-    assert!(it.apply(Command::AlterConfigs(AlterConfigs {
-        resource: ConfigResource::Scope(Scope::Broker(Some(BrokerId(3)))),
-        edits: vec![ConfigEdit {
-            name: throttle::RATES[1].to_owned(),
-            action: ConfigAction::Set,
-            value: "9000".to_owned(),
-        }],
-    })));
+    assert!(it.apply(set("brokers/3", throttle::RATES[1], "9000")));
     it.run(id);
     let warnings = it.job(id).progress.warnings.concat();
     assert!(warnings.contains("a throttle on broker 3"), "{warnings}");

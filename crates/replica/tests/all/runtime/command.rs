@@ -1,24 +1,9 @@
 //! Builders for simple commands.
 
-use dmq_metadata::{
-    BrokerId, Command, Envelope, Host, LogTime, Principal, RegisterBroker, RequestId, WallTime,
-};
+pub use dmq_metadata::fixtures::envelope;
+use dmq_metadata::fixtures::registration;
+use dmq_metadata::{BrokerId, Command, Host, RegisterBroker};
 use dmq_replica::Heartbeat;
-
-/// Wraps a command as an anonymous client would.
-pub fn envelope(command: Command) -> Envelope {
-    Envelope {
-        request_id: RequestId::default(),
-        principal: Principal::anonymous(),
-        idempotency: None,
-        log_time: LogTime::default(),
-        wall_clock: WallTime(0),
-        seed: 1,
-        is_admin: false,
-        state_budget: None,
-        command,
-    }
-}
 
 pub fn heartbeat(broker: u32) -> Heartbeat {
     Heartbeat {
@@ -33,16 +18,8 @@ pub fn heartbeat(broker: u32) -> Heartbeat {
 
 pub fn register(broker: u32, host: &str) -> Command {
     Command::RegisterBroker(RegisterBroker {
-        broker_id: BrokerId(broker),
-        cluster_id: None,
         incarnation: None,
         host: Host::parse(host).unwrap(),
-        port: 9_000,
-        rack: None,
-        listeners: Vec::new(),
-        features: None,
-        previous_epoch: None,
-        live_from_epoch: None,
-        kafka: None,
+        ..registration(broker)
     })
 }
