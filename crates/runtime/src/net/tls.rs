@@ -1,5 +1,5 @@
 //! TLS support shared by all ports: PEM files, reloadable keys and verification of member
-//! certificates.
+//! certificates. `keystore` reads Kafka's keystores for `kafka check-certificates`.
 
 mod certificates;
 mod expiry;
@@ -7,6 +7,7 @@ mod files;
 #[cfg(test)]
 pub(crate) mod fixture;
 pub mod kafka;
+pub mod keystore;
 mod port;
 mod validity;
 

@@ -2,7 +2,6 @@
 //! verifier and key loader, and converts the controller's to PEM.
 
 mod hosts;
-mod keystore;
 mod source;
 mod verdicts;
 
@@ -14,10 +13,10 @@ use dmq_api::files::text;
 use dmq_kafka::principal_mapper::PrincipalMapper;
 use dmq_runtime::exit::{Exit, Failure};
 use dmq_runtime::net::tls::kafka::{ClientVerifier, explain};
+use dmq_runtime::net::tls::keystore::KeyEntry;
 use pem::{EncodeConfig, LineEnding, Pem};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
-use self::keystore::KeyEntry;
 use self::source::Source;
 use self::verdicts::Verdict;
 use super::write_file;

@@ -7,9 +7,8 @@ use dmq_api::files::text;
 use dmq_import::properties::Properties;
 use dmq_kafka::principal_mapper::PrincipalMapper;
 use dmq_runtime::config::file_watcher;
+use dmq_runtime::net::tls::keystore::{self, KeyEntry, Keystore};
 use rustls::pki_types::CertificateDer;
-
-use super::keystore::{self, KeyEntry, Keystore};
 
 const FILE_BYTES_MAX: u32 = 1 << 20;
 

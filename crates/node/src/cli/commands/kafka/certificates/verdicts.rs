@@ -2,13 +2,13 @@
 
 use dmq_kafka::principal_mapper::PrincipalMapper;
 use dmq_runtime::net::tls::kafka::{ClientVerifier, Leaf, certified_key, explain};
+use dmq_runtime::net::tls::keystore::KeyEntry;
 use dmq_runtime::net::tls::validity;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier as _;
 use rustls::{CertificateError, Error};
 
 use super::hosts::Names;
-use super::keystore::KeyEntry;
 use super::source::Source;
 
 pub(super) enum Verdict {

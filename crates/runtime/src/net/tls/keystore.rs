@@ -16,22 +16,22 @@ const WRONG_PASSWORD: &str = "the password is wrong or missing; put it in the pr
 const CONVERT: &str = "convert it with `keytool -importkeystore -deststoretype PKCS12`";
 
 #[derive(Default)]
-pub(super) struct Keystore {
-    pub(super) entries: Vec<KeyEntry>,
+pub struct Keystore {
+    pub entries: Vec<KeyEntry>,
     /// What Java trusts if this is a truststore, which includes the certificate of every key.
-    pub(super) trusted: Vec<CertificateDer<'static>>,
+    pub trusted: Vec<CertificateDer<'static>>,
 }
 
-pub(super) struct KeyEntry {
-    pub(super) alias: String,
+pub struct KeyEntry {
+    pub alias: String,
     /// Never empty.
-    pub(super) chain: Vec<CertificateDer<'static>>,
+    pub chain: Vec<CertificateDer<'static>>,
     /// A client is checked without its key, so an unreadable one is not yet an error.
-    pub(super) key: Result<PrivateKeyDer<'static>, String>,
+    pub key: Result<PrivateKeyDer<'static>, String>,
 }
 
 /// Whether the file is in one of the binary formats.
-pub(super) fn is_binary(file: &[u8]) -> bool {
+pub fn is_binary(file: &[u8]) -> bool {
     // A PKCS#12 file is longer than 127 bytes, so its length has the long form.
     matches!(file, [SEQUENCE, 0x80..=0x84, ..])
         || file.starts_with(&jks::MAGIC)
@@ -40,7 +40,7 @@ pub(super) fn is_binary(file: &[u8]) -> bool {
 
 impl Keystore {
     /// Detects the format, and tries each password on the store and on its keys.
-    pub(super) fn parse(file: &[u8], passwords: &[String]) -> Result<Self, String> {
+    pub fn parse(file: &[u8], passwords: &[String]) -> Result<Self, String> {
         if file.starts_with(&jks::MAGIC) {
             jks::parse(file, passwords).ok_or_else(|| "the JKS file is damaged".to_owned())
         } else if file.starts_with(&JCEKS_MAGIC) {
