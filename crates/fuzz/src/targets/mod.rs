@@ -12,6 +12,7 @@ mod directory;
 mod frame;
 mod identity;
 mod kafka;
+mod keystore;
 mod kraft_log;
 mod membership;
 mod metadata;
@@ -34,7 +35,7 @@ fn length(bytes: &[u8]) -> [u8; 4] {
     u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_le_bytes()
 }
 
-pub const TARGETS: [Target; 20] = [
+pub const TARGETS: [Target; 21] = [
     frame::TARGET,
     record::TARGET,
     segment_head::TARGET,
@@ -53,6 +54,7 @@ pub const TARGETS: [Target; 20] = [
     authentication::SUBJECT,
     broker_responses::TARGET,
     kraft_log::TARGET,
+    keystore::TARGET,
     config::FILE,
     config::NODES,
 ];

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Creates the files in this directory, for the unit tests of `kafka check-certificates`. The keys
-# protect nothing, and low iteration counts keep the tests fast. Needs OpenSSL 3, Java 17 and
-# Python's `cryptography`.
+# Creates the files in this directory, for the unit tests of the keystore parser, and the first files
+# of its fuzz corpus. The keys protect nothing, and low iteration counts keep the tests fast. Needs
+# OpenSSL 3, Java 17 and Python's `cryptography`.
 set -euo pipefail
 export LC_ALL=C.UTF-8
 cd "$(dirname "$0")"
@@ -70,3 +70,23 @@ store keytool-legacy.p12 PKCS12 secret -J-Dkeystore.pkcs12.macAlgorithm=HmacPBES
   -J-Dkeystore.pkcs12.keyProtectionAlgorithm=PBEWithSHA1AndDESede \
   -J-Dkeystore.pkcs12.certProtectionAlgorithm=PBEWithSHA1AndRC2_40
 chmod 644 ./*.p12
+
+# The fuzz corpus. The target has one password, and a budget of 200 iterations.
+corpus=../../../fuzz/corpus/keystore
+mkdir -p "$corpus"
+bundle=(openssl pkcs12 -export -in plain.pem -iter 2 -nomac -passout pass:secret)
+"${bundle[@]}" -name nöde -caname ca -keypbe NONE -certpbe NONE -out "$corpus/names.p12"
+"${bundle[@]}" -keypbe aes-192-cbc -certpbe aes-128-cbc -out "$corpus/aes.p12"
+"${bundle[@]}" -legacy -certpbe PBE-SHA1-RC2-40 -out "$corpus/legacy.p12"
+key=(openssl pkcs8 -topk8 -in plain.pem -outform DER -passout pass:secret)
+"${key[@]}" -scrypt -scrypt_N 4 -scrypt_r 2 -scrypt_p 2 -out "$corpus/scrypt.der"
+"${key[@]}" -scrypt -out "$corpus/scrypt-too-expensive.der"
+"${key[@]}" -iter 2 -v2 aes256 -v2prf hmacWithSHA512 -out "$corpus/sha512.der"
+# A truststore whose certificate has extensions, and a subject with many kinds of attribute.
+rm -f "$corpus/truststore.p12"
+keytool -genkeypair -keystore rich.key -storepass secret -keyalg EC -alias rich -ext san=dns:a,ip:::1 \
+  -dname 'CN=é+UID=b, EMAILADDRESS=a@b, DC=c, OID.1.2.3.4=d, C=DE'
+keytool -exportcert -keystore rich.key -storepass secret -alias rich |
+  keytool -importcert -noprompt -keystore "$corpus/truststore.p12" -storepass secret -alias rich \
+    -J-Dkeystore.pkcs12.{macAlgorithm,certProtectionAlgorithm}=NONE
+chmod 644 "$corpus"/*

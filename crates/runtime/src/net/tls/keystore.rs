@@ -15,6 +15,9 @@ const WRONG_PASSWORD: &str = "the password is wrong or missing; put it in the pr
                               --password-file or in KEYSTORE_PASSWORD";
 const CONVERT: &str = "convert it with `keytool -importkeystore -deststoretype PKCS12`";
 
+/// A file chooses its iteration counts, and how many it has.
+const FILE_ITERATIONS_MAX: u32 = 10 * pbe::ITERATIONS_MAX;
+
 #[derive(Default)]
 pub struct Keystore {
     pub entries: Vec<KeyEntry>,
@@ -41,14 +44,20 @@ pub fn is_binary(file: &[u8]) -> bool {
 impl Keystore {
     /// Detects the format, and tries each password on the store and on its keys.
     pub fn parse(file: &[u8], passwords: &[String]) -> Result<Self, String> {
+        Self::parse_within(file, passwords, FILE_ITERATIONS_MAX)
+    }
+
+    /// Like [`Self::parse`], but spends at most `budget` iterations of key derivation on each
+    /// password.
+    pub fn parse_within(file: &[u8], passwords: &[String], budget: u32) -> Result<Self, String> {
         if file.starts_with(&jks::MAGIC) {
             jks::parse(file, passwords).ok_or_else(|| "the JKS file is damaged".to_owned())
         } else if file.starts_with(&JCEKS_MAGIC) {
             Err(format!("JCEKS is not supported; {CONVERT}"))
         } else if is_binary(file) {
-            pkcs12::parse(file, passwords)
+            pkcs12::parse(file, passwords, budget)
         } else {
-            pem::parse(file, passwords)
+            pem::parse(file, passwords, budget)
         }
     }
 

@@ -23,10 +23,8 @@ const AES_256_CBC: &str = "2.16.840.1.101.3.4.1.42";
 const AES_128_GCM: &str = "2.16.840.1.101.3.4.1.6";
 const AES_256_GCM: &str = "2.16.840.1.101.3.4.1.46";
 
-/// A file chooses its iteration counts, and how many it has. `keytool` uses at most 100,000 by
-/// default.
-const ITERATIONS_MAX: u32 = 1_000_000;
-const FILE_ITERATIONS_MAX: u32 = 10 * ITERATIONS_MAX;
+/// The limit for one key derivation. `keytool` uses at most 100,000 by default.
+pub(super) const ITERATIONS_MAX: u32 = 1_000_000;
 
 pub(super) fn utf16(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_be_bytes).collect()
@@ -35,6 +33,7 @@ pub(super) fn utf16(text: &str) -> Vec<u8> {
 /// Returns the first success. Otherwise it prefers an error that is not about the password.
 pub(super) fn try_passwords<'a, T>(
     passwords: impl Iterator<Item = &'a str>,
+    budget: u32,
     open: impl Fn(&mut Password<'_>) -> Result<T>,
 ) -> Result<T> {
     let mut reason = ReadError::WrongPassword;
@@ -48,7 +47,7 @@ pub(super) fn try_passwords<'a, T>(
             match open(&mut Password {
                 text,
                 utf16,
-                iterations: 0,
+                budget,
             }) {
                 Ok(opened) => return Ok(opened),
                 Err(ReadError::WrongPassword) => {}
@@ -63,8 +62,8 @@ pub(super) fn try_passwords<'a, T>(
 pub(super) struct Password<'a> {
     text: &'a str,
     utf16: Vec<u8>,
-    /// The total so far.
-    iterations: u32,
+    /// The iterations that are left.
+    budget: u32,
 }
 
 impl Password<'_> {
@@ -170,9 +169,9 @@ impl Password<'_> {
     }
 
     fn charge(&mut self, iterations: u32) -> Result<()> {
-        self.iterations = self.iterations.saturating_add(iterations);
-        let is_allowed = self.iterations <= FILE_ITERATIONS_MAX;
-        is_allowed.then_some(()).ok_or(ReadError::TooExpensive)
+        let left = self.budget.checked_sub(iterations);
+        self.budget = left.ok_or(ReadError::TooExpensive)?;
+        Ok(())
     }
 
     /// The key derivation of RFC 7292, appendix B.2.

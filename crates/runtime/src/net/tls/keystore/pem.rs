@@ -7,7 +7,7 @@ use super::asn1::ReadError;
 use super::{Keystore, WRONG_PASSWORD, pbe};
 
 /// In a properties file, a section has no line breaks, which the `pem` crate does not require.
-pub(super) fn parse(file: &[u8], passwords: &[String]) -> Result<Keystore, String> {
+pub(super) fn parse(file: &[u8], passwords: &[String], budget: u32) -> Result<Keystore, String> {
     let sections = pem::parse_many(clean_pem(file));
     let sections = sections.map_err(|_| "a PEM section is malformed".to_owned())?;
     let mut key = Err("no private key found (expected -----BEGIN PRIVATE KEY-----)".to_owned());
@@ -19,7 +19,7 @@ pub(super) fn parse(file: &[u8], passwords: &[String]) -> Result<Keystore, Strin
             "PRIVATE KEY" => key = Ok(PrivateKeyDer::Pkcs8(der.into())),
             "RSA PRIVATE KEY" => key = Ok(PrivateKeyDer::Pkcs1(der.into())),
             "EC PRIVATE KEY" => key = Ok(PrivateKeyDer::Sec1(der.into())),
-            "ENCRYPTED PRIVATE KEY" => key = decrypt(&der, passwords),
+            "ENCRYPTED PRIVATE KEY" => key = decrypt(&der, passwords, budget),
             _ => {}
         }
     }
@@ -32,10 +32,14 @@ pub(super) fn parse(file: &[u8], passwords: &[String]) -> Result<Keystore, Strin
     Ok(store)
 }
 
-fn decrypt(key: &[u8], passwords: &[String]) -> Result<PrivateKeyDer<'static>, String> {
+fn decrypt(
+    key: &[u8],
+    passwords: &[String],
+    budget: u32,
+) -> Result<PrivateKeyDer<'static>, String> {
     const FIX: &str = "decrypt the key with `openssl pkey`";
     let passwords = passwords.iter().map(String::as_str);
-    pbe::try_passwords(passwords, |it| it.decrypt_key(key)).map_err(|error| match error {
+    pbe::try_passwords(passwords, budget, |it| it.decrypt_key(key)).map_err(|error| match error {
         ReadError::WrongPassword => format!("{WRONG_PASSWORD}. If it is right, {FIX}"),
         _ => format!("the encrypted key cannot be read ({error}); {FIX}"),
     })

@@ -24,9 +24,9 @@ const ANY_USAGE: &str = "2.5.29.37.0";
 /// Keys can share certificates, so their chains can be far larger than the file.
 const CHAINS_BYTES_MAX: usize = 16 << 20;
 
-pub(super) fn parse(file: &[u8], passwords: &[String]) -> Result<Keystore, String> {
+pub(super) fn parse(file: &[u8], passwords: &[String], budget: u32) -> Result<Keystore, String> {
     let passwords = passwords.iter().map(String::as_str).chain([""]);
-    let bags = pbe::try_passwords(passwords, |password| open(file, password));
+    let bags = pbe::try_passwords(passwords, budget, |password| open(file, password));
     bags.and_then(Bags::into_store)
         .map_err(|error| match error {
             ReadError::WrongPassword => WRONG_PASSWORD.to_owned(),
