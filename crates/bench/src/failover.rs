@@ -1,16 +1,12 @@
 //! `bench failover` measures write downtime after the leader is killed or shut down gracefully.
-//! With `--strain`, it checks that a slow but healthy leader is not replaced.
 //!
 //! The load is open-loop: each node receives a write every 10 ms, whether or not earlier writes
 //! have completed. Followers forward writes to the leader in etcd, and reject them in DMQ.
 
 use std::cell::{Cell, RefCell};
-use std::path::Path;
-use std::process::Command;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use anyhow::ensure;
 use dmq_harness::local::Process;
 use dmq_xtask::bench::FailoverOptions;
 use http::Method;
@@ -32,9 +28,6 @@ const INTERVAL: Duration = Duration::from_millis(10);
 
 /// Client request timeout. Both systems respond sooner than this.
 const TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Busy loops started per core to starve the quorum of CPU.
-const BUSY_PER_CORE: usize = 4;
 
 /// A three-node cluster under test.
 trait System: 'static {
@@ -125,9 +118,6 @@ struct Outage {
 
 pub(crate) async fn run(options: FailoverOptions) -> anyhow::Result<()> {
     let directory = disk::directory(options.dir.as_deref())?;
-    if let Some(seconds) = options.strain {
-        return strain(directory.path(), Duration::from_secs(seconds)).await;
-    }
     let mut text = String::from(
         "| system | signal | trials | min | median | max | longest wait for a response \
          |\n|---|---|--:|--:|--:|--:|--:|\n",
@@ -148,68 +138,6 @@ pub(crate) async fn run(options: FailoverOptions) -> anyhow::Result<()> {
          settings{others}.\n\n{text}"
     ));
     Ok(())
-}
-
-/// Stresses a healthy quorum, first with CPU contention and then with slow disks. Fails if the
-/// leader changes.
-async fn strain(directory: &Path, time: Duration) -> anyhow::Result<()> {
-    let mut quorum =
-        Quorum::start(&directory.join("nodes"), &dmq::options(dmq::LONG_SESSION)).await?;
-    let controller = quorum.controller().await?;
-    dmq::register_fake_brokers(quorum.rest_port(controller), dmq::BROKERS).await?;
-    let cores = std::thread::available_parallelism()?.get();
-    let busy = vec!["while :; do :; done".to_owned(); BUSY_PER_CORE * cores];
-    // The chaos suite injects disk latency the same way.
-    let delay = "-e trace=fsync,fdatasync -e inject=fsync,fdatasync:delay_enter=500ms";
-    let slow = |node| format!("exec strace -qq -f -o /dev/null {delay} -p {node}");
-    let slow = quorum.processes()?.into_iter().map(slow).collect();
-    let strains = [
-        (format!("{BUSY_PER_CORE} busy processes per core"), busy),
-        ("fsync delayed by 500 ms".to_owned(), slow),
-    ];
-    let mut text = String::from("| strain | elections | longest downtime |\n|---|--:|--:|\n");
-    let mut elections = 0;
-    for (name, scripts) in strains {
-        let term = quorum.wait_for_sync().await?;
-        let downtime = strained(&quorum, &scripts, &directory.join("strain.log"), time).await?;
-        let changes = quorum.wait_for_sync().await? - term;
-        let row = format!("| {name} | {changes} | {} |\n", milliseconds(downtime));
-        say(&row);
-        text += &row;
-        elections += changes;
-    }
-    say(&format!(
-        "\nWrite availability under strain, {} s per scenario.\n\n{text}",
-        time.as_secs()
-    ));
-    ensure!(elections == 0, "a healthy leader was replaced");
-    Ok(())
-}
-
-/// Sends writes while `scripts` run. Returns the longest interval without a successful write.
-async fn strained(
-    quorum: &Quorum,
-    scripts: &[String],
-    log: &Path,
-    time: Duration,
-) -> anyhow::Result<Duration> {
-    let load = Load::start::<Quorum>((0..NODES).map(|node| quorum.rest_port(node)).collect());
-    load.wait_until_accepted_since(Instant::now()).await?;
-    let began = Instant::now();
-    let mut running = Vec::new();
-    for script in scripts {
-        let mut shell = Command::new("sh");
-        shell.args(["-c", script]);
-        running.push(Process::start(&mut shell, log.to_owned())?);
-    }
-    tokio::time::sleep(time).await;
-    load.wait_until_accepted_since(Instant::now()).await?;
-    for process in &mut running {
-        process.check()?;
-        process.signal(Signal::TERM)?;
-        process.wait().await?;
-    }
-    Ok(outage(&load.stop().await?, began).downtime)
 }
 
 /// Runs `count` trials per signal and returns one table row for each signal.

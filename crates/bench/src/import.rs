@@ -14,9 +14,8 @@ use http::Method;
 use serde_json::json;
 
 use crate::disk;
-use crate::dmq::{self, PREFIX, Quorum};
+use crate::dmq::{self, PREFIX, Quorum, post};
 use crate::http::request_once;
-use crate::outage::create_topics;
 use crate::process::say;
 use crate::wait_for;
 
@@ -71,7 +70,7 @@ async fn fill(directory: &Path, partitions: u32) -> anyhow::Result<u64> {
     })
     .await?;
     dmq::register_fake_brokers(port, BROKERS).await?;
-    create_topics(port, partitions, TOPIC_PARTITIONS).await?;
+    create_topics(port, partitions).await?;
     quorum.wait_for_sync().await?;
     let sizes = quorum
         .processes()?
@@ -125,4 +124,16 @@ fn memory(process: u32, field: &str) -> Option<u64> {
     let size = status.lines().find_map(|line| line.strip_prefix(field))?;
     let kibibytes: u64 = size.trim_end_matches("kB").trim().parse().ok()?;
     Some(kibibytes << 10)
+}
+
+async fn create_topics(port: u16, partitions: u32) -> anyhow::Result<()> {
+    for first in (0..partitions).step_by(TOPIC_PARTITIONS as usize) {
+        let topic = json!({
+            "topicName": format!("topic-{first}"),
+            "numPartitions": TOPIC_PARTITIONS.min(partitions - first),
+            "replicationFactor": 3,
+        });
+        post(port, "/topics", &topic).await?;
+    }
+    Ok(())
 }

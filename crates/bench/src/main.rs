@@ -10,19 +10,15 @@ mod cell;
 mod cpu;
 mod disk;
 mod dmq;
-mod elections;
 mod etcd;
 mod failover;
 mod grpc;
 mod http;
 mod import;
-mod jobs;
 mod kafka;
 mod load;
-mod outage;
 mod processes;
 mod quorum;
-mod readers;
 mod scale;
 mod schedule;
 mod table;
@@ -66,13 +62,9 @@ fn run(Options { server, command }: Options) -> anyhow::Result<()> {
     match command {
         Command::Quorum(options) => tasks.block_on(&runtime, quorum::run(options)),
         Command::Failover(options) => tasks.block_on(&runtime, failover::run(options)),
-        Command::Outage(options) => tasks.block_on(&runtime, outage::run(options)),
         Command::Scale(options) => tasks.block_on(&runtime, scale::run(options)),
-        Command::Readers(options) => tasks.block_on(&runtime, readers::run(options)),
         Command::Kafka(options) => tasks.block_on(&runtime, kafka::run(options)),
         Command::Import(options) => tasks.block_on(&runtime, import::run(options)),
-        Command::Elections(options) => tasks.block_on(&runtime, elections::run(options)),
-        Command::Jobs(options) => tasks.block_on(&runtime, jobs::run(options)),
     }
 }
 

@@ -46,25 +46,15 @@ pub enum Command {
     Quorum(QuorumOptions),
     /// Compare write downtime with a three-node etcd when the controller is killed or stopped.
     Failover(FailoverOptions),
-    /// Measure how long the brokers take to recover after all of them lose power.
-    Outage(OutageOptions),
     /// Measure memory use, startup time and write latency during snapshots, with up to a million
     /// partitions.
     Scale(ScaleOptions),
-    /// Measure the load that change stream readers put on the controller when a large topic is
-    /// created.
-    Readers(ReadersOptions),
     /// Compare with three KRaft controllers, using the same Apache Kafka brokers on both.
     ///
     /// Needs root, and takes about an hour on two cores with the default options.
     Kafka(KafkaOptions),
     /// Measure the time and peak memory of `kafka import` and `kafka rebuild`.
     Import(ImportOptions),
-    /// Measure how long leaderless Kafka partitions take to recover, with and without comparing
-    /// their logs.
-    Elections(ElectionsOptions),
-    /// Measure heartbeat latency and fencing delay with and without a large move job.
-    Jobs(JobsOptions),
 }
 
 /// Options for the comparison with etcd.
@@ -153,27 +143,6 @@ pub struct FailoverOptions {
     /// Skip etcd, which needs Go to build.
     #[arg(long)]
     pub without_etcd: bool,
-    /// Instead of stopping the leader, starve the quorum of CPU for this many seconds, then slow
-    /// its disks for as long. Fails if the leader changes.
-    #[arg(long, value_name = "SECONDS", conflicts_with = "trials", value_parser = clap::value_parser!(u64).range(1..))]
-    pub strain: Option<u64>,
-    /// Data directory, which should be on the disk under test.
-    #[arg(long)]
-    pub dir: Option<PathBuf>,
-}
-
-/// Options for the power outage benchmark.
-#[derive(Debug, Args)]
-pub struct OutageOptions {
-    /// Partition counts to test. Each produces one row of results.
-    #[arg(long, value_delimiter = ',', default_values_t = [100_000, 1_000_000])]
-    pub partitions: Vec<u32>,
-    /// Number of brokers. All of them lose power.
-    #[arg(long, default_value_t = 200)]
-    pub brokers: u32,
-    /// Duration of the outage, in seconds.
-    #[arg(long, default_value_t = 30)]
-    pub silence: u64,
     /// Data directory, which should be on the disk under test.
     #[arg(long)]
     pub dir: Option<PathBuf>,
@@ -199,51 +168,12 @@ pub struct ScaleOptions {
     pub dir: Option<PathBuf>,
 }
 
-/// Options for the change stream benchmark.
-#[derive(Debug, Args)]
-pub struct ReadersOptions {
-    /// Comma-separated reader counts to test. Each runs on a fresh quorum.
-    #[arg(long, value_delimiter = ',', default_values_t = [0, 500])]
-    pub readers: Vec<u16>,
-    /// Number of partitions in the created topic.
-    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u16).range(1..=10_000))]
-    pub partitions: u16,
-    /// Data directory, which should be on the disk under test.
-    #[arg(long)]
-    pub dir: Option<PathBuf>,
-}
-
 /// Options for the import benchmark.
 #[derive(Debug, Args)]
 pub struct ImportOptions {
     /// Number of partitions to import.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     pub partitions: u32,
-    /// Data directory, which should be on the disk under test.
-    #[arg(long)]
-    pub dir: Option<PathBuf>,
-}
-
-/// Options for the benchmark of unclean elections.
-#[derive(Debug, Args)]
-pub struct ElectionsOptions {
-    /// Number of partitions.
-    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub partitions: u32,
-    /// Data directory, which should be on the disk under test.
-    #[arg(long)]
-    pub dir: Option<PathBuf>,
-}
-
-/// Options for the move job benchmark.
-#[derive(Debug, Args)]
-pub struct JobsOptions {
-    /// Number of partitions, all of which the job moves.
-    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1_000..=1_000_000))]
-    pub moves: u32,
-    /// How long to measure without a job, with a blocked one and with a running one, in seconds.
-    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3_600))]
-    pub seconds: u64,
     /// Data directory, which should be on the disk under test.
     #[arg(long)]
     pub dir: Option<PathBuf>,
