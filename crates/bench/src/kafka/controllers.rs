@@ -6,28 +6,20 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use dmq_harness::kafka::Distribution;
+use dmq_harness::kafka::{Distribution, FORMAT_FEATURES};
 use dmq_harness::local::{Placement, Rest};
 use dmq_xtask::bench::KafkaSide;
 use kafka_protocol::messages::DescribeClusterRequest;
 use serde_json::json;
 
 use super::CLUSTER_ID;
-use super::connection::{Connection, check};
+use super::connection::{check, connect};
 use super::hosts::Hosts;
 use super::supervised::{Supervised, retry, write_properties};
 use crate::dmq::{self, NODES};
 
 /// The IDs under which our nodes appear by default.
 const IDS: [i32; NODES] = [9001, 9002, 9003];
-
-/// Selects the feature levels that our quorum starts with.
-const FEATURES: [&str; 4] = [
-    "--release-version",
-    "4.0",
-    "--feature",
-    "eligible.leader.replicas.version=1",
-];
 
 /// KRaft controllers run with the defaults of `kafka-server-start.sh`, and log only warnings. Brokers
 /// run in the tests' light JVM, which leaves the CPU to the controllers.
@@ -155,7 +147,7 @@ async fn leader(addresses: [SocketAddr; NODES]) -> anyhow::Result<usize> {
     let request = DescribeClusterRequest::default().with_endpoint_type(CONTROLLERS);
     let mut seen = Vec::new();
     for address in addresses {
-        let response = Connection::open(address).await?.send(&request, 1).await?;
+        let response = connect(address).await?.send(&request, 1).await?;
         check(response.error_code)?;
         let known = response.brokers.len();
         ensure!(known == NODES, "{address} lists {known} controllers");
@@ -201,7 +193,7 @@ async fn kraft(
         let properties = write_properties(&data, &properties)?;
         let mut tool = kafka.java();
         tool.args(["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c"]);
-        tool.arg(&properties).args(FEATURES);
+        tool.arg(&properties).args(FORMAT_FEATURES);
         formats.push(tokio::task::spawn_blocking(move || tool.output()));
         let mut command = sizing
             .heap_gibibytes

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
 use bytes::Buf as _;
+use dmq_harness::kafka::Connection;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use kafka_protocol::messages::{BrokerId, FetchRequest};
@@ -12,7 +13,7 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::CLUSTER_ID;
-use super::connection::{Connection, check};
+use super::connection::{check, connect};
 use super::supervised::STEP_TIMEOUT;
 
 const METADATA_TOPIC: Uuid = Uuid::from_u128(1);
@@ -67,7 +68,7 @@ impl Observer {
     ) -> anyhow::Result<Self> {
         Ok(Self {
             id,
-            connection: Connection::open(address).await?,
+            connection: connect(address).await?,
             position,
         })
     }

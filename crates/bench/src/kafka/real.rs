@@ -11,7 +11,9 @@ use kafka_protocol::messages::MetadataRequest;
 use rustix::process::Signal;
 use tokio::time::sleep;
 
-use super::connection::{Connection, create_once, create_request, metadata, small_topic, topic};
+use super::connection::{
+    connect, create, create_once, create_request, metadata, small_topic, topic,
+};
 use super::controllers::{Controllers, Sizing, quorum_properties};
 use super::hosts::Hosts;
 use super::report::{Measurement, Metric, Report};
@@ -119,7 +121,7 @@ pub(super) async fn join(
     let started = Instant::now();
     brokers[0].start()?;
     let request = MetadataRequest::default().with_topics(Some(Vec::new()));
-    let ask = async || Connection::open(address).await?.send(&request, 12).await;
+    let ask = async || connect(address).await?.send(&request, 12).await;
     retry("a new broker serves clients", &mut brokers, ask).await?;
     Ok(started.elapsed())
 }
@@ -167,10 +169,10 @@ impl Cluster {
         let replicated = create_request(vec![topic(TOPIC, PARTITIONS, BROKERS.try_into()?)]);
         let validation = small_topic().with_validate_only(true);
         retry("a broker creates topics", &mut self.brokers, async || {
-            let mut connection = Connection::open(address).await?;
-            connection.create(&replicated).await?;
+            let mut connection = connect(address).await?;
+            create(&mut connection, &replicated).await?;
             for _ in 0..WARM_UP {
-                connection.create(&validation).await?;
+                create(&mut connection, &validation).await?;
             }
             Ok(())
         })
@@ -181,12 +183,12 @@ impl Cluster {
 
     /// Returns the median latency of `count` requests, after half as many that are not timed.
     async fn create_topics(&self, count: usize) -> anyhow::Result<Measurement> {
-        let mut connection = Connection::open(self.addresses[0]).await?;
+        let mut connection = connect(self.addresses[0]).await?;
         let mut seconds = Vec::new();
         for _ in 0..count / 2 + count {
             let request = small_topic();
             let started = Instant::now();
-            connection.create(&request).await?;
+            create(&mut connection, &request).await?;
             seconds.push(started.elapsed().as_secs_f64());
             sleep(CREATE_INTERVAL).await;
         }

@@ -6,24 +6,22 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use dmq_harness::kafka::Distribution;
+use dmq_harness::kafka::{Distribution, FakeBroker};
 use dmq_xtask::bench::{KafkaOptions, KafkaRow, KafkaSide};
-use kafka_protocol::messages::broker_registration_request::{Feature, Listener};
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use kafka_protocol::messages::{BrokerHeartbeatRequest, BrokerId, BrokerRegistrationRequest};
-use kafka_protocol::protocol::StrBytes;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use uuid::Uuid;
 
-use super::connection::{Connection, check, create_once, create_request, small_topic, topic};
+use super::connection::{check, connect, create_once, create_request, small_topic, topic};
 use super::controllers::{Controllers, Sizing};
 use super::hosts::Hosts;
 use super::observer::{Observer, Position};
 use super::real;
 use super::report::{Measurement, Metric, Report};
 use super::supervised::{Supervised, retry};
-use super::{CLUSTER_ID, trials};
+use super::trials;
 use crate::dmq::LONG_SESSION;
 
 /// The number of fencings that are not timed.
@@ -38,14 +36,8 @@ const IDLE: Duration = Duration::from_secs(5);
 /// Lets all fetches reach the leader, and the previous trial's background work end.
 const CALM: Duration = Duration::from_secs(1);
 
-/// The features of a Kafka 4.0 broker, with their lowest and highest levels.
-const FEATURES: [(&str, i16, i16); 5] = [
-    ("metadata.version", 7, 25),
-    ("kraft.version", 0, 1),
-    ("group.version", 0, 1),
-    ("transaction.version", 0, 2),
-    ("eligible.leader.replicas.version", 0, 1),
-];
+/// The highest `metadata.version` of a Kafka 4.0 broker.
+const METADATA_VERSION: i16 = 25;
 
 /// Where the replicas are. Each fencing has its own victim, because a fenced broker does not get
 /// its partitions back. The victims' IDs follow those of the other brokers.
@@ -187,7 +179,7 @@ async fn register(
     address: SocketAddr,
     ids: Range<i32>,
 ) -> anyhow::Result<Vec<BrokerHeartbeatRequest>> {
-    let mut connection = Connection::open(address).await?;
+    let mut connection = connect(address).await?;
     let mut heartbeats = Vec::new();
     for id in ids {
         let response = connection.send(&registration(id), 4).await?;
@@ -204,31 +196,15 @@ async fn register(
 fn registration(id: i32) -> BrokerRegistrationRequest {
     // A retry must have the same IDs. Kafka reserves those whose upper half is zero.
     let uuid = Uuid::from_u64_pair(1, id.unsigned_abs().into());
-    // Our controller dials this address, so it must not leave the host, even as a DNS query.
-    let listener = Listener::default()
-        .with_name(StrBytes::from_static_str("PLAINTEXT"))
-        .with_host(StrBytes::from_static_str("127.0.0.1"))
-        .with_port(dmq_harness::kafka::FakeBroker::closed_port());
-    let features = FEATURES.map(|(name, min, max)| {
-        Feature::default()
-            .with_name(StrBytes::from_static_str(name))
-            .with_min_supported_version(min)
-            .with_max_supported_version(max)
-    });
-    BrokerRegistrationRequest::default()
-        .with_broker_id(BrokerId(id))
-        .with_cluster_id(StrBytes::from_static_str(CLUSTER_ID))
+    FakeBroker::registration(id, METADATA_VERSION)
         .with_incarnation_id(uuid)
-        .with_listeners(vec![listener])
-        .with_features(features.to_vec())
-        .with_rack(None)
         .with_log_dirs(vec![uuid])
 }
 
 async fn unfence(address: SocketAddr, heartbeats: &[BrokerHeartbeatRequest]) -> anyhow::Result<()> {
     let scout = Observer::open(address, 0, Position::default()).await?;
     let applied = scout.catch_up().await?.end_offset - 1;
-    let mut connection = Connection::open(address).await?;
+    let mut connection = connect(address).await?;
     let mut fenced = 0;
     for heartbeat in heartbeats {
         let heartbeat = heartbeat.clone().with_current_metadata_offset(applied);
@@ -268,7 +244,7 @@ impl Cluster {
             .clone()
             .with_current_metadata_offset(self.position.end_offset - 1)
             .with_want_fence(true);
-        let mut connection = Connection::open(address).await?;
+        let mut connection = connect(address).await?;
         sleep(CALM).await;
         let started = Instant::now();
         let response = connection.send(&heartbeat, 1).await?;

@@ -1,6 +1,10 @@
 //! A plaintext connection that sends one Kafka request at a time.
 
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
 use anyhow::{Context as _, ensure};
+use bytes::Bytes;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -13,17 +17,24 @@ use crate::wait::WAIT_TIMEOUT;
 pub struct Connection {
     stream: TcpStream,
     correlation_id: i32,
+    timeout: Duration,
 }
 
 impl Connection {
     /// Connects to a local port.
     pub async fn open(port: u16) -> anyhow::Result<Self> {
-        let stream = TcpStream::connect(("127.0.0.1", port)).await;
-        let stream = stream.with_context(|| format!("failed to connect to port {port}"))?;
+        Self::open_at((Ipv4Addr::LOCALHOST, port).into(), WAIT_TIMEOUT).await
+    }
+
+    /// Connects to any address. `timeout` limits the wait for each response.
+    pub async fn open_at(address: SocketAddr, timeout: Duration) -> anyhow::Result<Self> {
+        let stream = TcpStream::connect(address).await;
+        let stream = stream.with_context(|| format!("failed to connect to {address}"))?;
         stream.set_nodelay(true)?;
         Ok(Self {
             stream,
             correlation_id: 0,
+            timeout,
         })
     }
 
@@ -41,9 +52,10 @@ impl Connection {
         self.correlation_id += 1;
         let frame = Self::frame(request, version, self.correlation_id)?;
         let what = || format!("no response to API key {}, version {version}", R::KEY);
-        let frame = tokio::time::timeout(WAIT_TIMEOUT, self.exchange(&frame)).await;
+        let frame = tokio::time::timeout(self.timeout, self.exchange(&frame)).await;
         let frame = frame.with_context(what)?.with_context(what)?;
-        let mut bytes = frame.as_slice();
+        // Decoding from `Bytes` does not copy the records.
+        let mut bytes = Bytes::from(frame);
         let header_version = <R::Response as HeaderVersion>::header_version(version);
         let header = ResponseHeader::decode(&mut bytes, header_version)?;
         ensure!(

@@ -3,16 +3,8 @@
 use tempfile::TempDir;
 
 use super::server::Server;
-use super::{Connection, Distribution, ID_BASE};
+use super::{Connection, Distribution, FORMAT_FEATURES, ID_BASE};
 use crate::local::free_port;
-
-/// Selects the feature levels that our quorum starts with.
-const FEATURES: [&str; 4] = [
-    "--release-version",
-    "4.0",
-    "--feature",
-    "eligible.leader.replicas.version=1",
-];
 
 /// A KRaft quorum of one controller, with the cluster ID, node ID, feature levels and
 /// `min.insync.replicas` of our node 1. Dropping it kills the process and deletes its files.
@@ -49,7 +41,7 @@ impl Controller {
         for (key, value) in settings {
             server.set(key, value);
         }
-        server.format(&FEATURES).await?;
+        server.format(&FORMAT_FEATURES).await?;
         server.start()?;
         server.wait_until_ready().await?;
         Ok(Self {

@@ -100,7 +100,7 @@ impl FakeBroker {
     }
 
     /// Returns the registration of a broker that supports up to `metadata_version`.
-    pub(super) fn registration(id: i32, metadata_version: i16) -> BrokerRegistrationRequest {
+    pub fn registration(id: i32, metadata_version: i16) -> BrokerRegistrationRequest {
         let features = [
             ("metadata.version", 7, metadata_version),
             ("eligible.leader.replicas.version", 0, 1),

@@ -36,6 +36,14 @@ pub use server::first_fault;
 /// The cluster ID of local quorums, and of the KRaft controller.
 pub const CLUSTER_ID: &str = "dmq";
 
+/// The flags of `kafka-storage.sh format` for the feature levels that our quorum starts with.
+pub const FORMAT_FEATURES: [&str; 4] = [
+    "--release-version",
+    "4.0",
+    "--feature",
+    "eligible.leader.replicas.version=1",
+];
+
 /// The configs of a producer that soon gives up on an unresponsive broker.
 pub const SHORT_TIMEOUTS: [&str; 4] = [
     "request.timeout.ms=2000",

@@ -1,6 +1,7 @@
 //! The admin requests that faults need. They go to a broker, so they are the same on both sides.
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::kafka::Connection;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
@@ -21,7 +22,7 @@ use kafka_protocol::messages::{
 
 use super::cluster::{Cluster, DATA_DIRS, VICTIM, WITNESS};
 use crate::kafka::connection::{
-    Connection, check, create_once, create_request, metadata, topic, topic_name,
+    check, connect, create_once, create_request, metadata, topic, topic_name,
 };
 
 /// The partitions of a topic in each of the victim's data directories.
@@ -182,7 +183,7 @@ impl Cluster<'_> {
     }
 
     async fn connect(&self, broker: usize) -> anyhow::Result<Connection> {
-        Connection::open(self.addresses[broker]).await
+        connect(self.addresses[broker]).await
     }
 }
 
