@@ -14,10 +14,10 @@ use super::asn1::{ReadError, Result, fields, items, octets, sequence, typed};
 
 const SHA1_3DES: &str = "1.2.840.113549.1.12.1.3";
 const SHA1_RC2_40: &str = "1.2.840.113549.1.12.1.6";
-const PBES2: &str = "1.2.840.113549.1.5.13";
+pub(super) const PBES2: &str = "1.2.840.113549.1.5.13";
 const PBKDF2: &str = "1.2.840.113549.1.5.12";
-const SCRYPT: &str = "1.3.6.1.4.1.11591.4.11";
-const AES_128_CBC: &str = "2.16.840.1.101.3.4.1.2";
+pub(super) const SCRYPT: &str = "1.3.6.1.4.1.11591.4.11";
+pub(super) const AES_128_CBC: &str = "2.16.840.1.101.3.4.1.2";
 const AES_192_CBC: &str = "2.16.840.1.101.3.4.1.22";
 const AES_256_CBC: &str = "2.16.840.1.101.3.4.1.42";
 const AES_128_GCM: &str = "2.16.840.1.101.3.4.1.6";
@@ -153,10 +153,15 @@ impl Password<'_> {
         let [n, r, p]: [u32; 3] = [n.decode_as()?, r.decode_as()?, p.decode_as()?];
         // A block takes as long as three iterations, and 128 bytes, so this limits memory too.
         self.charge([n, r, p].into_iter().fold(3, u32::saturating_mul))?;
+        // The salt is hashed four times for each of the `r * p` initial blocks. An iteration hashes
+        // 128 bytes.
+        let salt = octets(salt)?;
+        let salt_cost = u32::try_from(salt.len() / 32).unwrap_or(u32::MAX);
+        self.charge([r, p].into_iter().fold(salt_cost, u32::saturating_mul))?;
         let log_n = (1..32).find(|log_n| 1 << log_n == n);
         let cost = log_n.and_then(|log_n| scrypt::Params::new(log_n, r, p).ok());
         let cost = cost.ok_or(ReadError::Malformed)?;
-        let derived = scrypt::scrypt(self.text.as_bytes(), octets(salt)?, &cost, key);
+        let derived = scrypt::scrypt(self.text.as_bytes(), salt, &cost, key);
         derived.map_err(|_| ReadError::Malformed)
     }
 

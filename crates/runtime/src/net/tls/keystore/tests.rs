@@ -1,5 +1,12 @@
 //! `testdata/keystores/generate.sh` creates the files.
 
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use der::asn1::{AnyRef, ObjectIdentifier};
+use der::{Encode as _, Tag};
+
 use super::*;
 
 fn fixture(name: &str) -> Vec<u8> {
@@ -124,4 +131,46 @@ fn damaged_keystore_never_gives_another_key() {
 #[test]
 fn damaged_keystore_without_a_mac_causes_no_panic() {
     keys_after_damage("no-mac.p12");
+}
+
+fn encrypted_key(der: &[u8]) -> Vec<u8> {
+    ::pem::encode(&::pem::Pem::new("ENCRYPTED PRIVATE KEY", der)).into_bytes()
+}
+
+/// Each of these keys is within the budget, but decrypting them all would take many minutes.
+#[test]
+fn pem_file_decrypts_only_its_last_key() {
+    let mut slow = ::pem::parse(fixture("slow.pem")).unwrap().into_contents();
+    let count = slow
+        .windows(5)
+        .position(|it| it == [2, 3, 0x0f, 0x42, 0x41]);
+    // From 1,000,001 iterations to the most that are allowed.
+    slow[count.unwrap() + 4] = 0x40;
+    let file = [encrypted_key(&slow).repeat(2_000), fixture("3des.pem")].concat();
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || sender.send(key_in(&file, &["secret"])));
+    let key = receiver.recv_timeout(Duration::from_secs(30));
+    assert_eq!(key, Ok(original().key));
+}
+
+/// scrypt hashes its salt again for every 32 bytes of its initial state.
+#[test]
+fn scrypt_salt_counts_against_the_budget() {
+    let encode = |tag, value: &[u8]| AnyRef::new(tag, value).unwrap().to_der().unwrap();
+    let sequence = |items: &[Vec<u8>]| encode(Tag::Sequence, &items.concat());
+    let oid = |text| ObjectIdentifier::new_unwrap(text).to_der().unwrap();
+    let zeros = |length| encode(Tag::OctetString, &vec![0; length]);
+    let error = |salt_bytes| {
+        let [n, r, p] = [2_u8, 1, 100].map(|it| it.to_der().unwrap());
+        let cost = sequence(&[zeros(salt_bytes), n, r, p]);
+        let kdf = sequence(&[oid(pbe::SCRYPT), cost]);
+        let cipher = sequence(&[oid(pbe::AES_128_CBC), zeros(16)]);
+        let algorithm = sequence(&[oid(pbe::PBES2), sequence(&[kdf, cipher])]);
+        let key = encrypted_key(&sequence(&[algorithm, zeros(16)]));
+        let file = [fixture("plain.pem"), key].concat();
+        let mut store = Keystore::parse_within(&file, &["secret".to_owned()], 1_000).unwrap();
+        store.entries.remove(0).key.unwrap_err()
+    };
+    assert!(error(16).contains("password is wrong"));
+    assert!(error(4_096).contains("too many iterations"));
 }
