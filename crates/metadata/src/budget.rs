@@ -6,7 +6,7 @@ use crate::command::Command;
 use crate::envelope::Envelope;
 use crate::ids::FeatureLevel;
 use crate::image::Image;
-use crate::rejection::{Rejection, RejectionCode};
+use crate::rejection::{Rejection, RejectionCause, RejectionCode};
 
 /// Returns the budget that applies to this entry, if any.
 pub(crate) fn effective(image: &Image, envelope: &Envelope) -> Option<u64> {
@@ -58,5 +58,5 @@ pub(crate) fn check(
          delete topics, or raise the memory limit or dmq.kraft.state-budget-bytes on every voter"
     );
     let code = RejectionCode::InvalidRequest;
-    Err(Rejection::new(code, "stateBytes", size, &rule))
+    Err(Rejection::new(code, "stateBytes", size, &rule).due_to(RejectionCause::StateBudget))
 }

@@ -97,7 +97,7 @@ pub use names::{
 };
 pub use partition::{Eligible, LeaderRecovery, Partition, PartitionKey, Reassignment};
 pub use property::Property;
-pub use rejection::{Rejection, RejectionCode};
+pub use rejection::{Rejection, RejectionCause, RejectionCode};
 pub use reply::{
     BatchDone, Noop, Outcome, Reply, SessionChanged, SessionsChanged, TopicCreated, TopicDeleted,
     TransactionDone,

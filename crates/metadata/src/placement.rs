@@ -14,7 +14,7 @@ use dmq_ids::Rng;
 
 use crate::ids::BrokerId;
 use crate::names::Rack;
-use crate::rejection::{Rejection, RejectionCode};
+use crate::rejection::{Rejection, RejectionCause, RejectionCode};
 
 /// A broker that can be assigned replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,15 +52,19 @@ pub(crate) fn place(
 }
 
 fn check_brokers(candidates: &[Candidate], replication_factor: u32) -> Result<(), Rejection> {
-    let rule = if (candidates.len() as u64) < u64::from(replication_factor) {
-        format!("only {} broker(s) are registered", candidates.len())
-    } else if candidates.iter().all(|broker| broker.fenced) {
-        "all brokers are fenced, so no leader can be elected".to_owned()
-    } else {
-        return Ok(());
+    let reject = |rule: &str| {
+        let code = RejectionCode::InvalidReplicationFactor;
+        Rejection::new(code, "replicationFactor", replication_factor, rule)
     };
-    let (code, field) = (RejectionCode::InvalidReplicationFactor, "replicationFactor");
-    Err(Rejection::new(code, field, replication_factor, &rule))
+    if (candidates.len() as u64) < u64::from(replication_factor) {
+        let rule = format!("only {} broker(s) are registered", candidates.len());
+        Err(reject(&rule))
+    } else if candidates.iter().all(|broker| broker.fenced) {
+        let rule = "all brokers are fenced, so no leader can be elected";
+        Err(reject(rule).due_to(RejectionCause::FencedBrokers))
+    } else {
+        Ok(())
+    }
 }
 
 /// The placement state for one command.

@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use crate::wire::{DecodeError, Wire, wire_struct};
+use crate::wire::{DecodeError, Wire, message};
 
 /// The maximum number of characters of a value that a message quotes. This is longer than any valid
 /// name.
 const VALUE_LENGTH_MAX: usize = 300;
 
 /// The reason that a request or command was rejected. A rejected command has no effect.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, Eq, thiserror::Error)]
 #[error("{}: {message}", code.as_str())]
 pub struct Rejection {
     pub code: RejectionCode,
@@ -17,6 +17,20 @@ pub struct Rejection {
     pub message: String,
     /// The offending field as named in the REST API, or `None` if no single field is at fault.
     pub field: Option<String>,
+    /// Exists only in memory, because the stored format is released. It is not hashed or compared.
+    pub cause: Option<RejectionCause>,
+}
+
+/// A cause that callers act on, and that the error code does not reveal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RejectionCause {
+    /// The brokers that the request needs are fenced. This is often temporary, for example just
+    /// after the whole cluster has started.
+    FencedBrokers,
+    /// A job has changed since the revision on which the edit is based.
+    StaleJobRevision,
+    /// The metadata would exceed the state budget.
+    StateBudget,
 }
 
 /// Defines `RejectionCode` and its string names.
@@ -116,7 +130,19 @@ impl Rejection {
             code,
             message,
             field: Some(field.to_owned()),
+            cause: None,
         }
+    }
+
+    /// Sets the cause.
+    #[must_use]
+    pub(crate) fn due_to(mut self, cause: impl Into<Option<RejectionCause>>) -> Self {
+        self.cause = cause.into();
+        self
+    }
+
+    pub fn is_due_to(&self, cause: RejectionCause) -> bool {
+        self.cause == Some(cause)
     }
 
     /// Returns the field, value and rule of a message from [`Self::new`]. The rule is empty if the
@@ -132,25 +158,17 @@ impl Rejection {
     #[must_use]
     pub fn within(self, part: &str) -> Self {
         Self {
-            code: self.code,
             message: format!("{part}.{}", self.message),
             field: self.field.map(|field| format!("{part}.{field}")),
+            ..self
         }
     }
+}
 
-    /// Whether the rejection was caused by fenced brokers. This is often temporary, for example
-    /// just after the whole cluster has started.
-    ///
-    /// The stored format has no field for the cause and must stay compatible across versions, so
-    /// this checks the message. Every rejection with this cause must contain the word "fenced".
-    pub fn is_due_to_fenced_brokers(&self) -> bool {
-        let may_be = matches!(
-            self.code,
-            RejectionCode::InvalidReplicationFactor
-                | RejectionCode::InvalidReplicaAssignment
-                | RejectionCode::IneligibleReplica
-        );
-        may_be && self.message.contains("fenced")
+/// Ignores the cause, so that an idempotency record equals its stored form.
+impl PartialEq for Rejection {
+    fn eq(&self, other: &Self) -> bool {
+        self.code == other.code && self.message == other.message && self.field == other.field
     }
 }
 
@@ -170,7 +188,37 @@ fn sanitise(value: &str) -> String {
     text
 }
 
-wire_struct! { Rejection = Rejection { code, message, field } }
+impl Wire for Rejection {
+    type Message = message::Rejection;
+
+    fn to_message(&self) -> message::Rejection {
+        message::Rejection {
+            code: self.code.to_message(),
+            message: self.message.clone(),
+            field: self.field.clone(),
+        }
+    }
+
+    /// An idempotency record has no field for the cause, but a retry must get the original
+    /// response. So every message with the cause `FencedBrokers` must contain the word "fenced".
+    /// Only the writes of jobs depend on the other causes, and they have no idempotency records.
+    fn from_message(stored: message::Rejection) -> Result<Self, DecodeError> {
+        let code = RejectionCode::from_message(stored.code)?;
+        let is_about_replicas = matches!(
+            code,
+            RejectionCode::InvalidReplicationFactor
+                | RejectionCode::InvalidReplicaAssignment
+                | RejectionCode::IneligibleReplica
+        );
+        let is_fenced = is_about_replicas && stored.message.contains("fenced");
+        Ok(Self {
+            code,
+            message: stored.message,
+            field: stored.field,
+            cause: is_fenced.then_some(RejectionCause::FencedBrokers),
+        })
+    }
+}
 
 impl Wire for RejectionCode {
     type Message = String;
@@ -193,8 +241,24 @@ impl fmt::Display for RejectionCode {
 
 #[cfg(test)]
 mod tests {
+    use super::RejectionCause::{FencedBrokers, StateBudget};
+    use super::*;
     use crate::tests::fixtures::{Cluster, assigned, create, elect};
     use crate::{BrokerId, Command, Election};
+
+    fn stored(rejection: &Rejection) -> Rejection {
+        Rejection::from_message(rejection.to_message()).unwrap()
+    }
+
+    #[test]
+    fn cause_survives_nesting_but_is_neither_stored_nor_compared() {
+        let mut cluster = Cluster::with_brokers(1);
+        cluster.state_budget = Some(cluster.image.state_bytes());
+        let rejection = cluster.reject(create("a", 1, 1)).within("then[0]");
+        assert_eq!(rejection.cause, Some(StateBudget));
+        assert_eq!(stored(&rejection).cause, None);
+        assert_eq!(stored(&rejection), rejection);
+    }
 
     #[test]
     fn rejections_caused_by_fenced_brokers_are_detected() {
@@ -204,7 +268,8 @@ mod tests {
         let designate = |broker| elect("alone", 0, Election::Designated(BrokerId(broker)));
         for other in [create("a", 1, 3), assigned("a", &[&[9]]), designate(1)] {
             let rejection = cluster.reject(other);
-            assert!(!rejection.is_due_to_fenced_brokers(), "{rejection}");
+            assert_eq!(rejection.cause, None, "{rejection}");
+            assert_eq!(stored(&rejection).cause, None, "{rejection}");
         }
         cluster.fence(2);
         let both = Command::UpdatePartition(cluster.isr_proposal("shared", 0, &[1, 2]));
@@ -213,7 +278,8 @@ mod tests {
         rejections.push(cluster.reject(create("a", 1, 1)));
         rejections.push(cluster.reject(assigned("a", &[&[1, 2]])));
         for rejection in rejections {
-            assert!(rejection.is_due_to_fenced_brokers(), "{rejection}");
+            assert!(rejection.is_due_to(FencedBrokers), "{rejection}");
+            assert!(stored(&rejection).is_due_to(FencedBrokers), "{rejection}");
         }
     }
 }

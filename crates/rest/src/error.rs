@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use dmq_api::problem::{self, Problem};
 use dmq_api::rest::header;
 use dmq_api::status::Code;
-use dmq_metadata::{LogIndex, NodeId, Rejection, Term};
+use dmq_metadata::{LogIndex, NodeId, Rejection, RejectionCause, Term};
 use dmq_replica::{RequestError, View};
 use dmq_runtime::handle::{Handle, HandleError};
 use http::header::{CONNECTION, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
@@ -191,7 +191,7 @@ const fn default_retry_after() -> (HeaderName, HeaderValue) {
 
 impl From<Rejection> for ApiError {
     fn from(rejection: Rejection) -> Self {
-        let is_transient = rejection.is_due_to_fenced_brokers();
+        let is_transient = rejection.is_due_to(RejectionCause::FencedBrokers);
         let mut problem = Problem::new(Code::from(rejection.code), rejection.message);
         problem.retriable |= is_transient;
         problem.field = rejection.field;

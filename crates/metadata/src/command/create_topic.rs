@@ -17,7 +17,7 @@ use crate::kafka::METADATA_TOPIC;
 use crate::names::TopicName;
 use crate::partition::{LeaderRecovery, Partition};
 use crate::placement::{self, Candidate};
-use crate::rejection::{Rejection, RejectionCode};
+use crate::rejection::{Rejection, RejectionCause, RejectionCode};
 use crate::reply::{Reply, TopicCreated};
 use crate::topic::Topic;
 use crate::wire::{DecodeError, Wire, message};
@@ -239,16 +239,22 @@ fn candidates(image: &Image, replication_factor: u32) -> Result<Vec<Candidate>, 
             "broker {first} and {more} more are cordoned or have only cordoned log directories"
         ),
     };
-    let rule = if count(open.len()) < replication_factor {
-        let (left, all) = (open.len(), open.len() + cordoned.len());
-        format!("only {left} of {all} registered broker(s) accept new replicas, because {cause}")
-    } else if open.iter().all(|broker| broker.fenced) {
-        format!("no leader can be elected, because {cause} and all others are fenced")
-    } else {
-        return Ok(open);
+    let reject = |rule: &str| {
+        let code = RejectionCode::InvalidReplicationFactor;
+        Rejection::new(code, "replicationFactor", replication_factor, rule)
     };
-    let (code, field) = (RejectionCode::InvalidReplicationFactor, "replicationFactor");
-    Err(Rejection::new(code, field, replication_factor, &rule))
+    if count(open.len()) < replication_factor {
+        let left = open.len();
+        let all = left + cordoned.len();
+        Err(reject(&format!(
+            "only {left} of {all} registered broker(s) accept new replicas, because {cause}"
+        )))
+    } else if open.iter().all(|broker| broker.fenced) {
+        let rule = format!("no leader can be elected, because {cause} and all others are fenced");
+        Err(reject(&rule).due_to(RejectionCause::FencedBrokers))
+    } else {
+        Ok(open)
+    }
 }
 
 pub(super) fn check_registered(image: &Image, assigned: &[Vec<BrokerId>]) -> Result<(), Rejection> {
@@ -281,12 +287,8 @@ pub(super) fn new_partition(
         }
         let given: Vec<u32> = replicas.iter().map(|broker| broker.0).collect();
         let code = RejectionCode::InvalidReplicaAssignment;
-        return Err(Rejection::new(
-            code,
-            "assignments",
-            format!("{given:?}"),
-            &rule,
-        ));
+        let rejection = Rejection::new(code, "assignments", format!("{given:?}"), &rule);
+        return Err(rejection.due_to(RejectionCause::FencedBrokers));
     }
     let leader = isr.first().copied();
     // An exempt partition needs every replica, and Kafka would not add a quarantined one later.

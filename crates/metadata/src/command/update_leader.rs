@@ -9,7 +9,7 @@ use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch, PartitionEpoch, PartitionI
 use crate::image::Image;
 use crate::longest_log::{self, LogChoice};
 use crate::partition::{LeaderRecovery, Partition};
-use crate::rejection::{Rejection, RejectionCode};
+use crate::rejection::{Rejection, RejectionCause, RejectionCode};
 use crate::reply::Reply;
 use crate::topic::TopicRef;
 use crate::wire::{DecodeError, Wire, message, present};
@@ -101,7 +101,7 @@ fn preferred(image: &Image, partition: &Partition) -> Result<LeaderAndIsr, Rejec
     }
     match obstacle(image, partition, broker) {
         None => Ok(led_by(partition, broker)),
-        Some(obstacle) => reject(&format!(
+        Some((obstacle, _)) => reject(&format!(
             "the preferred replica, broker {broker}, {obstacle}"
         )),
     }
@@ -115,12 +115,12 @@ fn designated(
     if partition.leader == Some(broker) {
         return Err(not_needed("brokerId", broker, broker));
     }
-    let Some(obstacle) = obstacle(image, partition, broker) else {
+    let Some((obstacle, cause)) = obstacle(image, partition, broker) else {
         return Ok(led_by(partition, broker));
     };
     let rule = format!("the broker {obstacle}");
     let code = RejectionCode::IneligibleReplica;
-    Err(Rejection::new(code, "brokerId", broker, &rule))
+    Err(Rejection::new(code, "brokerId", broker, &rule).due_to(cause))
 }
 
 fn unclean(
@@ -171,19 +171,23 @@ fn unclean(
 }
 
 /// Returns the reason that the broker cannot be elected, or `None` if it can.
-fn obstacle(image: &Image, partition: &Partition, broker: BrokerId) -> Option<&'static str> {
+fn obstacle(
+    image: &Image,
+    partition: &Partition,
+    broker: BrokerId,
+) -> Option<(&'static str, Option<RejectionCause>)> {
     if !partition.is_replica(broker) {
-        Some("is not a replica of the partition")
+        Some(("is not a replica of the partition", None))
     } else if image.is_quarantined(broker) {
-        Some("is quarantined")
+        Some(("is quarantined", None))
     } else if image.quarantine(broker).is_some() {
-        Some("is on probation after a quarantine")
+        Some(("is on probation after a quarantine", None))
     } else if partition.has_committed_records(broker) && !image.is_running(broker) {
-        Some("is fenced")
+        Some(("is fenced", Some(RejectionCause::FencedBrokers)))
     } else if is_offline(image, partition, broker) {
-        Some("has its replica in an offline log directory")
+        Some(("has its replica in an offline log directory", None))
     } else if !partition.is_in_sync(broker) {
-        Some("is not in sync")
+        Some(("is not in sync", None))
     } else {
         None
     }

@@ -8,7 +8,7 @@ use crate::election::{LeaderAndIsr, revise};
 use crate::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
-use crate::rejection::{Rejection, RejectionCode};
+use crate::rejection::{Rejection, RejectionCause, RejectionCode};
 use crate::reply::Reply;
 use crate::topic::TopicRef;
 use crate::wire::{wire_list, wire_struct};
@@ -170,7 +170,8 @@ fn check_eligible(
         return reject("the broker is not registered");
     };
     if broker.fenced {
-        return reject("the broker is fenced");
+        return reject("the broker is fenced")
+            .map_err(|it| it.due_to(RejectionCause::FencedBrokers));
     }
     if !broker.is_running() {
         return reject("the broker is shutting down");

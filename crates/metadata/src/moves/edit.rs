@@ -10,7 +10,7 @@ use super::{JobId, JobSpec, JobState, Jobs, Move, MoveJob, Progress};
 use crate::changes::Change;
 use crate::ids::WallTime;
 use crate::partition::PartitionKey;
-use crate::rejection::{Rejection, RejectionCode};
+use crate::rejection::{Rejection, RejectionCause, RejectionCode};
 use crate::scope::Scope;
 
 /// The most pending moves in one row.
@@ -239,7 +239,8 @@ impl MoveJob {
     fn edit_header(&mut self, edit: &JobEdit, now: WallTime) -> Result<(), Rejection> {
         use JobState::{Cancelling, Paused, Running};
         if let Some(revision) = edit.revision.filter(|it| *it != self.revision) {
-            return invalid("revision", revision, "the job has changed in the meantime");
+            return invalid("revision", revision, "the job has changed in the meantime")
+                .map_err(|it| it.due_to(RejectionCause::StaleJobRevision));
         }
         if self.state.is_finished() {
             return invalid("state", self.state.as_str(), "the job has finished");

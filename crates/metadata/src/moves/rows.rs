@@ -14,7 +14,7 @@ use crate::ids::{PartitionId, TopicId};
 use crate::image::Image;
 use crate::kafka::MalformedRow;
 use crate::partition::PartitionKey;
-use crate::rejection::{Rejection, RejectionCode};
+use crate::rejection::{Rejection, RejectionCause, RejectionCode};
 use crate::scope::Scope;
 use crate::size;
 use crate::wire::{
@@ -147,7 +147,7 @@ pub(crate) fn check_growth(
          every voter"
     );
     let code = RejectionCode::InvalidRequest;
-    Err(Rejection::new(code, "stateBytes", size, &rule))
+    Err(Rejection::new(code, "stateBytes", size, &rule).due_to(RejectionCause::StateBudget))
 }
 
 wire_struct! {

@@ -76,7 +76,7 @@ fn placement_that_fails_because_of_cordons_names_them() {
         "replicationFactor is '3': only 2 of 3 registered broker(s) accept new replicas, because \
          broker 1 is cordoned"
     );
-    assert!(!too_few.is_due_to_fenced_brokers());
+    assert_eq!(too_few.cause, None);
     cluster.expect(cordon(2, true));
     cluster.fence(3);
     let no_leader = cluster.reject(create("a", 1, 1));
@@ -85,7 +85,7 @@ fn placement_that_fails_because_of_cordons_names_them() {
         "replicationFactor is '1': no leader can be elected, because broker 1 and 1 more are \
          cordoned and all others are fenced"
     );
-    assert!(no_leader.is_due_to_fenced_brokers());
+    assert!(no_leader.is_due_to(crate::RejectionCause::FencedBrokers));
 }
 
 #[test]

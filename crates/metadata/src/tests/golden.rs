@@ -177,6 +177,7 @@ fn outcomes() -> Vec<Outcome> {
             code: RejectionCode::InvalidTopic,
             message: "why".into(),
             field: None,
+            cause: None,
         }),
     ]
 }
@@ -191,6 +192,7 @@ fn outcomes_2() -> Vec<Outcome> {
             code: RejectionCode::InvalidTopic,
             message: "why".into(),
             field: Some("topicName".into()),
+            cause: None,
         }),
     ]
 }
@@ -449,6 +451,7 @@ fn rejection_code_is_hashed_but_message_is_not() {
             code,
             message,
             field: None,
+            cause: None,
         });
         let row = crate::DedupEntry {
             outcome,

@@ -14,8 +14,8 @@ use crate::moves::{
 use crate::reassignment::waits;
 use crate::{
     Change, Command, Comparison, EditMoveJob, FeatureLevel, Image, LeaderRecovery, LogIndex,
-    LogTime, Operation, Partition, PartitionId, Principal, RejectionCode, Relation, Reply, Scope,
-    Subject, TopicId, Transaction, TransactionDone, WallTime, audit, kafka, snapshot,
+    LogTime, Operation, Partition, PartitionId, Principal, RejectionCause, RejectionCode, Relation,
+    Reply, Scope, Subject, TopicId, Transaction, TransactionDone, WallTime, audit, kafka, snapshot,
     start_new_history_at,
 };
 
@@ -247,8 +247,10 @@ fn edit_and_transaction_apply_together_or_not_at_all() {
     let overtaken = start(&cluster, 0, &[2]);
     cluster.expect(command(enter(JOB, JobState::Paused)));
     let before = cluster.image.state_hash();
-    cluster.expect_rejection(overtaken, RejectionCode::InvalidRequest, "revision");
-    cluster.reject(start(&cluster, 0, &[9]));
+    cluster.expect_rejection(overtaken.clone(), RejectionCode::InvalidRequest, "revision");
+    let cause = cluster.reject(overtaken).cause;
+    assert_eq!(cause, Some(RejectionCause::StaleJobRevision));
+    assert_eq!(cluster.reject(start(&cluster, 0, &[9])).cause, None);
     cluster.expect(start(&cluster, 5, &[2]));
     assert_eq!(cluster.image.state_hash(), before);
     cluster.expect(start(&cluster, 0, &[2]));
@@ -297,7 +299,8 @@ fn budget_rejects_a_plan_but_no_step() {
     let full = Some(cluster.image.state_bytes());
     check_budget(&cluster.image, JobId(8), &plan(10), full).unwrap();
     check_budget(&cluster.image, JOB, &plan(1_000), full).unwrap();
-    check_budget(&cluster.image, JobId(8), &plan(1_000), full).unwrap_err();
+    let rejection = check_budget(&cluster.image, JobId(8), &plan(1_000), full).unwrap_err();
+    assert_eq!(rejection.cause, Some(RejectionCause::StateBudget));
     cluster.state_budget = full;
     let mut edits = cluster.image.jobs().load(submit(JobId(8)), &plan(1_000));
     rejects(&mut cluster, edits.remove(0), "stateBytes");

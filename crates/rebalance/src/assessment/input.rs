@@ -126,6 +126,7 @@ pub fn resolve_file<'a>(
         code: RejectionCode::InvalidRequest,
         message: format!("the plan does not fit this cluster, so nothing was changed:{list}"),
         field: Some("assignments".to_owned()),
+        cause: None,
     })
 }
 

@@ -295,6 +295,7 @@ impl<'a> Planner<'a> {
                 code,
                 message: rule,
                 field: Some("goal".to_owned()),
+                cause: None,
             },
         }
     }

@@ -9,7 +9,8 @@ use dmq_metadata::moves::{
     Progress, check_budget,
 };
 use dmq_metadata::{
-    Command, Image, PartitionKey, Rejection, RejectionCode, SetCordon, Transaction, throttle,
+    Command, Image, PartitionKey, Rejection, RejectionCause, RejectionCode, SetCordon, Transaction,
+    throttle,
 };
 use uuid::Uuid;
 
@@ -155,7 +156,7 @@ pub fn set_throttle(job: &MoveJob, rate: Option<u64>, observed: Observed<'_>) ->
 pub fn rejected(job: &MoveJob, rejection: &Rejection) -> Option<Command> {
     use RejectionCode::{InvalidConfig, InvalidPartitions};
     let is_lasting = matches!(rejection.code, InvalidConfig | InvalidPartitions)
-        || rejection.field.as_ref()?.ends_with("stateBytes");
+        || rejection.is_due_to(RejectionCause::StateBudget);
     (is_lasting && job.progress.error.is_none()).then(|| {
         let mut edit = job.edit();
         let error = format!("failed to start the moves: {}", rejection.message);
@@ -198,6 +199,7 @@ fn check_accepted(spec: &JobSpec, plan: &Assessment) -> Result<(), Rejection> {
             listed(&others, 0)
         ),
         field: Some("acceptedChecks".to_owned()),
+        cause: None,
     })
 }
 

@@ -293,7 +293,7 @@ fn barrier() -> Command {
 }
 
 fn rejected(rejection: Rejection) -> HandleError {
-    if rejection.field.as_deref() == Some("revision") {
+    if rejection.is_due_to(dmq_metadata::RejectionCause::StaleJobRevision) {
         return outdated();
     }
     RequestError::Rejected(rejection).into()
