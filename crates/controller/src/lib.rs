@@ -3,4 +3,5 @@
 //! This crate has no I/O or clock. A time is a `Duration` since an origin that the caller chooses.
 
 pub mod crashes;
+pub mod health;
 pub mod stalls;

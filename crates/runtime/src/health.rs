@@ -13,8 +13,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use dmq_api::peer::{HealthRequest, MemberDetails};
-use dmq_api::rest::health::{ExplainedEvents, QuorumHealth, QuorumStatus};
+use dmq_api::rest::health::{ExplainedEvents, QuorumHealth};
 use dmq_api::rest::quorum::DiskResponse;
+use dmq_controller::health::quorum::{MissingVerdict, QuorumAssessment};
 pub use dmq_controller::stalls::{Evidence, Finding, Obstacle};
 use dmq_metadata::{Brokers, LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
@@ -65,15 +66,20 @@ struct Observations {
 struct PollResult {
     controller: MemberId,
     /// `None` if the controller's release gives no verdict.
-    verdict: Option<QuorumHealth>,
+    assessment: Option<QuorumAssessment>,
     asked_at: Instant,
 }
 
 impl Health {
     /// Returns the controller's verdict, or the reason why this node does not have it.
     pub fn verdict(&self, status: &PublishedStatus, tls: &NodeTls) -> QuorumHealth {
+        self.assessment(status, tls).verdict
+    }
+
+    /// Like [`Self::verdict`], with typed findings.
+    pub fn assessment(&self, status: &PublishedStatus, tls: &NodeTls) -> QuorumAssessment {
         self.observations()
-            .verdict(status, self.own_details(tls), Instant::now())
+            .assess(status, self.own_details(tls), Instant::now())
     }
 
     /// Records the details of a polling member. Returns the report if this node is the controller.
@@ -94,8 +100,10 @@ impl Health {
         observations
             .details
             .retain(|member, _| members.is_member(member));
+        let assessment = observations.assess(status, self.own_details(tls), now);
         Some(ControllerReport {
-            verdict: observations.verdict(status, self.own_details(tls), now),
+            verdict: assessment.verdict,
+            findings: assessment.findings,
             fencings: report::fencings(status),
             broker_addresses: self.broker_addresses.borrow().clone(),
         })
@@ -163,14 +171,17 @@ impl Health {
 }
 
 impl Observations {
-    fn verdict(&self, status: &PublishedStatus, own: MemberDetails, now: Instant) -> QuorumHealth {
+    fn assess(
+        &self,
+        status: &PublishedStatus,
+        own: MemberDetails,
+        now: Instant,
+    ) -> QuorumAssessment {
         let is_recent = |time: Instant| now.saturating_duration_since(time) <= AGE_MAX;
         let mut details = BTreeMap::from([(status.identity.member, own)]);
-        let node = status.node();
-        let unknown =
-            |problem| assessment::missing(status, &details, QuorumStatus::Unknown, problem);
+        let missing = |why| assessment::missing(status, &details, why);
         if let Some(reason) = status.out_of_service() {
-            return unknown(format!("node {node} is out of service: {reason}"));
+            return missing(MissingVerdict::OutOfService(reason));
         }
         if status.is_leader() {
             let recent = self.details.iter().filter(|(_, (_, at))| is_recent(*at));
@@ -178,28 +189,17 @@ impl Observations {
             return assessment::assess(status, &details);
         }
         let Some(controller) = status.leader else {
-            let problem = format!(
-                "node {node} has no controller; check that a majority of the voters is running \
-                 and reachable"
-            );
-            return assessment::missing(status, &details, QuorumStatus::Unavailable, problem);
+            return missing(MissingVerdict::NoController);
         };
         let is_valid = |it: &&PollResult| it.controller == controller && is_recent(it.asked_at);
         let polled = self.polled.as_ref().filter(is_valid);
-        match polled.map(|polled| &polled.verdict) {
-            Some(Some(verdict)) => QuorumHealth {
-                node_id: node.0,
-                ..verdict.clone()
-            },
-            Some(None) => unknown(format!(
-                "the controller, node {}, runs a release that does not report the health of the \
-                 quorum; upgrade it",
-                controller.node
-            )),
-            None => unknown(format!(
-                "node {node} has no recent health report from the controller, node {}",
-                controller.node
-            )),
+        match polled.map(|polled| polled.assessment.clone()) {
+            Some(Some(mut assessment)) => {
+                assessment.verdict.node_id = status.node().0;
+                assessment
+            }
+            Some(None) => missing(MissingVerdict::OlderController(controller.node)),
+            None => missing(MissingVerdict::NoRecentReport(controller.node)),
         }
     }
 }
@@ -222,16 +222,16 @@ pub async fn watch_members(
             && let Ok(report) = poll(connection, &own, details).await
         {
             let mut observations = health.observations();
-            let verdict = report.map(|report| {
+            let assessment = report.map(|report| {
                 observations.events.explain(&report.fencings);
                 health
                     .broker_addresses
                     .send_replace(report.broker_addresses);
-                report.verdict
+                QuorumAssessment::reported(report.verdict, report.findings)
             });
             observations.polled = Some(PollResult {
                 controller,
-                verdict,
+                assessment,
                 asked_at,
             });
         }
@@ -297,6 +297,7 @@ pub async fn watch_brokers(health: Arc<Health>, handle: Handle) {
 
 #[cfg(test)]
 mod tests {
+    use dmq_api::rest::health::QuorumStatus;
     use dmq_raft::Role;
     use dmq_replica::AlarmKind;
 
@@ -312,11 +313,11 @@ mod tests {
         published
     }
 
-    fn polled(verdict: Option<QuorumHealth>, asked_at: Instant) -> Observations {
+    fn polled(assessment: Option<QuorumAssessment>, asked_at: Instant) -> Observations {
         Observations {
             polled: Some(PollResult {
                 controller: member(1),
-                verdict,
+                assessment,
                 asked_at,
             }),
             ..Observations::default()
@@ -329,14 +330,16 @@ mod tests {
         let healthy = assessment::assess(&controller(3), &BTreeMap::new());
         let observations = polled(Some(healthy.clone()), now);
         let ask = |status: &PublishedStatus, age: Duration| {
-            observations.verdict(status, MemberDetails::default(), now + age)
+            observations
+                .assess(status, MemberDetails::default(), now + age)
+                .verdict
         };
         let relayed = ask(&follower(Some(1)), AGE_MAX);
         assert_eq!(
             (relayed.node_id, relayed.status),
             (2, QuorumStatus::Healthy)
         );
-        assert_eq!(relayed.members, healthy.members);
+        assert_eq!(relayed.members, healthy.verdict.members);
 
         let mut removed = follower(Some(1));
         let alarms = &mut removed.status.alarms;
@@ -355,9 +358,34 @@ mod tests {
     }
 
     #[test]
+    fn findings_reach_a_follower_from_this_and_older_releases() {
+        let mut status = controller(3);
+        status.status.peers[1].silent_ticks = 1_000;
+        let details = MemberDetails::default();
+        let sent = Health::default().serve_poll(&status, &NodeTls::default(), member(2), details);
+        let sent = sent.unwrap();
+        assert_eq!(
+            sent.findings[0].summary,
+            "node 3 is not responding to the controller"
+        );
+        assert_eq!(
+            sent.findings[0].advice.as_deref(),
+            Some("start or replace it")
+        );
+        let older = serde_json::to_string(&sent.verdict).unwrap();
+        for json in [sent.to_json().unwrap(), older] {
+            let got: ControllerReport = serde_json::from_str(&json).unwrap();
+            let got = QuorumAssessment::reported(got.verdict, got.findings);
+            assert_eq!(got.findings, sent.findings);
+        }
+    }
+
+    #[test]
     fn follower_of_an_older_controller_asks_for_an_upgrade() {
         let now = Instant::now();
-        let got = polled(None, now).verdict(&follower(Some(1)), MemberDetails::default(), now);
+        let got = polled(None, now)
+            .assess(&follower(Some(1)), MemberDetails::default(), now)
+            .verdict;
         assert_eq!(got.status, QuorumStatus::Unknown);
         assert!(got.problems[0].contains("upgrade it"), "{got:?}");
     }
@@ -380,8 +408,9 @@ mod tests {
         ] {
             let details = with_free(other).own_details(&tls);
             let got = with_free(own).serve_poll(&status, &tls, member(2), details);
-            let got = got.unwrap().verdict;
-            let problem = got.problems.first().and_then(|it| it.split(';').next());
+            let report = got.unwrap();
+            let got = report.verdict;
+            let problem = report.findings.first().map(|it| it.summary.as_str());
             assert_eq!(problem, expected);
             assert_eq!(got.status == QuorumStatus::Healthy, expected.is_none());
             assert_eq!(got.failures_tolerated, Some(1));
@@ -421,7 +450,8 @@ mod tests {
         let later = Instant::now() + AGE_MAX * 2;
         let got = health
             .observations()
-            .verdict(&status, details.clone(), later);
+            .assess(&status, details.clone(), later)
+            .verdict;
         assert_eq!(got.members[1].version, None);
         let of_follower = health.serve_poll(&follower(Some(1)), &tls, member(3), details);
         assert!(of_follower.is_none());

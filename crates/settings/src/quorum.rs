@@ -40,37 +40,11 @@ impl MemberState {
             Self::Down => "Down",
         }
     }
-
-    /// Describes what is wrong with node `id` in this state, if anything.
-    pub fn problem(self, id: u32, lag: Option<u64>) -> Option<String> {
-        match self {
-            Self::Up => None,
-            Self::Behind => Some(format!(
-                "node {id} is {} entries behind; check its disk and network",
-                lag.unwrap_or_default()
-            )),
-            Self::Down => Some(format!(
-                "node {id} is not responding to the controller; start or replace it"
-            )),
-        }
-    }
-}
-
-/// Describes an active alarm of node `id`.
-pub fn alarm_problem(id: u32, alarm: &str) -> String {
-    format!("node {id} has raised alarm {alarm}; check its log")
 }
 
 /// Returns the percentage of a file system that a node cannot use.
 pub fn disk_percent_used(size_bytes: u64, available_bytes: u64) -> u64 {
     100_u64.saturating_sub(available_bytes / (size_bytes / 100).max(1))
-}
-
-/// Describes the disk of node `id` if it is nearly full.
-pub fn disk_problem(id: u32, percent_used: u64) -> Option<String> {
-    (percent_used > DISK_PERCENT_MAX).then(|| {
-        format!("disk usage on node {id} is {percent_used}%; free up space or expand the volume")
-    })
 }
 
 /// Returns how many more of `voters` can fail when `up` of them are up.

@@ -119,12 +119,15 @@ pub enum FindingKind {
 }
 
 impl FindingKind {
-    /// Creates a finding of this kind that does not affect clients.
+    /// Creates a finding of this kind that does not affect clients. `message` is also its summary.
     pub fn finding(self, message: impl Into<String>, command: impl Into<String>) -> BrokerProblem {
+        let message: String = message.into();
         BrokerProblem {
             kind: self,
             subject: None,
-            message: message.into(),
+            summary: message.clone(),
+            advice: None,
+            message,
             command: command.into(),
             is_critical: false,
         }
@@ -141,7 +144,12 @@ pub struct BrokerProblem {
     pub kind: FindingKind,
     /// The one resource that it concerns, such as `job/3`, `topic/orders` or `broker/1`.
     pub subject: Option<String>,
-    /// What is wrong.
+    /// What is wrong. It is the start of `message`. An older release omits it.
+    #[serde(default)]
+    pub summary: String,
+    /// What to do about it, if that is known separately.
+    pub advice: Option<String>,
+    /// The summary, followed by any details and usually by the advice.
     pub message: String,
     /// The arguments of the `dmqctl` command that shows the details. Empty if there is none.
     pub command: String,

@@ -95,15 +95,22 @@ pub fn finding_events(last: Option<&Status>, health: &BrokerHealth) -> Vec<Event
             FindingKind::UncleanElection => "UncleanElection",
             _ => return None,
         };
-        let text = tidy(&finding.message);
-        // The rest has counts and advice, which change within a stage.
-        let head = text.split(';').next()?;
-        let is_new =
-            now.message.contains(head) && before.is_none_or(|it| !it.message.contains(head));
-        is_new.then(|| EventNote::warning(Reason::from(reason), &text))
+        // The rest of the message has counts and advice, which change within a stage.
+        let summary = tidy(summary(finding));
+        let is_new = now.message.contains(&summary)
+            && before.is_none_or(|it| !it.message.contains(&summary));
+        is_new.then(|| EventNote::warning(Reason::from(reason), &tidy(&finding.message)))
     };
     let findings = health.problems.iter().chain(&health.warnings);
     findings.filter_map(event).collect()
+}
+
+fn summary(finding: &BrokerProblem) -> &str {
+    if finding.summary.is_empty() {
+        // An older release reports only the message, in which a semicolon ends the summary.
+        return finding.message.split(';').next().unwrap_or_default();
+    }
+    &finding.summary
 }
 
 #[cfg(test)]
@@ -147,6 +154,21 @@ mod tests {
             let before = stored(&health);
             health.problems[0].message += "; partitions that still depend on it: 2";
             assert!(finding_events(Some(&before), &health).is_empty());
+            // Older nodes report no summary.
+            health.problems[0].summary.clear();
+            assert!(finding_events(Some(&before), &health).is_empty());
+            assert_eq!(finding_events(None, &health).len(), 1);
+        }
+    }
+
+    #[test]
+    fn event_depends_on_the_whole_summary() {
+        let mut health = BrokerHealth::default();
+        for reason in ["slow; ticket 7", "slow; ticket 8"] {
+            let before = stored(&health);
+            let summary = format!("broker 2 is quarantined ({reason})");
+            health.problems = vec![FindingKind::BrokerQuarantined.finding(summary, "")];
+            assert_eq!(finding_events(Some(&before), &health).len(), 1);
         }
     }
 

@@ -1,16 +1,18 @@
-//! The part of the verdict that covers brokers, partitions and jobs.
+//! Gathers the observations for the verdict on the brokers, their partitions and the jobs.
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
+use dmq_api::rest::broker_health::BrokerHealth;
+use dmq_api::rest::jobs::Job;
 use dmq_api::rest::query::ReadQuery;
-use dmq_metadata::reassignment::awaited_brokers;
+use dmq_controller::health::{self, BrokerConnection, ConnectionState, HealthObservations};
 use dmq_metadata::{Image, StateCounts};
+use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::ids::now;
 use utoipa_axum::routes;
 
+use super::jobs;
 use super::summary::scan;
-use super::{jobs, log_directories, log_ends, sick_brokers, unfinished};
 use crate::error::ApiError;
 use crate::extract::{Params, freshness};
 use crate::openapi::{ReadErrors, ValidationFailed};
@@ -31,46 +33,56 @@ async fn get_broker_health(
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
     let view = app.handle.read(freshness(&query)?).await?;
-    scan(view, move |image| assess(&app, image, None)).await
+    scan(view, move |image| {
+        assess(&app, image, &jobs::rows(&app, image), None)
+    })
+    .await
 }
 
 /// `counts` saves a scan of all partitions.
-pub(super) fn assess(app: &App, image: &Image, counts: Option<StateCounts>) -> BrokerHealth {
-    let mut health = BrokerHealth::default();
-    health.brokers = image.brokers().count() as u64;
-    health.demoted_brokers = image.demoted_brokers().iter().map(|id| id.0).collect();
-    health.online_brokers = image.brokers().filter(|it| !it.fenced).count() as u64;
-    for id in image.brokers_with_replicas() {
-        match image.broker(id) {
-            Some(broker) if !broker.fenced => {}
-            Some(_) => health.fenced_brokers.push(id.0),
-            None => health.unregistered_brokers.push(id.0),
-        }
+pub(super) fn assess(
+    app: &App,
+    image: &Image,
+    jobs: &[Job],
+    counts: Option<StateCounts>,
+) -> BrokerHealth {
+    // A borrow blocks the controller's updates, so it must not last for the whole assessment.
+    let suspects = app.health.findings.borrow().clone();
+    let probe_denial = app.health.probe_denial.borrow().clone();
+    let copies = app.brokers.latest_copies();
+    health::assess_brokers(&HealthObservations {
+        now: now(),
+        image,
+        status: &app.handle.status(),
+        counts: counts.unwrap_or_else(|| image.count_states(image.partitions())),
+        connection: connection(&app.brokers, image),
+        shortfalls: copies.shortfalls(image),
+        sizes: copies.sizes,
+        suspects,
+        probe_denial,
+        jobs,
+    })
+}
+
+fn connection(client: &BrokerClient, image: &Image) -> BrokerConnection {
+    let errors = image
+        .brokers()
+        .filter_map(|it| Some((it.id, client.log_end_error(it)?)));
+    let unconfirmed = image.brokers().filter(|it| client.is_unconfirmed(it));
+    BrokerConnection {
+        state: connection_state(client, image),
+        is_automatic: client.is_automatic(),
+        log_end_errors: errors.collect(),
+        unconfirmed: unconfirmed.map(|it| it.id).collect(),
     }
-    let stuck = image
-        .moving_partitions()
-        .filter(|it| awaited_brokers(image, it).next().is_some());
-    health.stuck_reassignments = stuck.count() as u64;
-    let counts = counts.unwrap_or_else(|| image.count_states(image.partitions()));
-    health.offline_partitions = counts.offline.into();
-    health.under_min_isr_partitions = counts.under_min_isr.into();
-    health.under_replicated_partitions = counts.under_replicated.into();
-    let mut health = health.with_problems();
-    super::lowerings::report(image, &mut health);
-    let expects_sizes = app.brokers.is_enabled() && !app.brokers.lacks_listener(image);
-    let sizes = expects_sizes.then(|| app.brokers.latest_sizes());
-    log_directories::assess(&mut health, image, sizes.as_ref());
-    log_ends::assess(&mut health, image, app);
-    let denial = app.health.probe_denial.borrow().clone();
-    health
-        .warnings
-        .extend(denial.map(|it| BrokerProblem::new(it, "")));
-    let findings = app.health.findings.borrow().clone();
-    sick_brokers::assess(&mut health, image, &findings);
-    super::lagging_replicas::assess(&mut health, image);
-    let starved = unfinished::starved_copies(image, &app.brokers.latest_copies());
-    health.problems.extend(starved);
-    let (jobs, now_ms) = (jobs::rows(app, image), now().0.unsigned_abs());
-    health.warnings.extend(unfinished::warnings(&jobs, now_ms));
-    health
+}
+
+pub(super) fn connection_state(client: &BrokerClient, image: &Image) -> ConnectionState {
+    if !client.is_enabled() {
+        ConnectionState::Off
+    } else if client.lacks_listener(image) {
+        ConnectionState::NoListener
+    } else {
+        ConnectionState::On
+    }
 }

@@ -12,6 +12,7 @@ use dmq_api::rest::broker_health::{
     NAMED_PARTITIONS_MAX,
 };
 use dmq_api::rest::query::Consistency;
+use dmq_controller::health::lowering_warnings;
 use dmq_metadata::kafka::HoldCause;
 use dmq_metadata::{BrokerId, Image, Partition, Rejection, RejectionCode, StopImpact, min_isr};
 use dmq_runtime::handle::Handle;
@@ -20,7 +21,6 @@ use tokio::time::{Instant, sleep};
 use utoipa_axum::routes;
 
 use super::brokers::{BrokerPath, check_broker_id};
-use super::lowerings;
 use super::summary::on_scan_thread;
 use crate::error::ApiError;
 use crate::extract::{Params, Path, read_request};
@@ -152,7 +152,7 @@ fn pre_restart(
         } else {
             describe(blocking.len(), &probe.partitions, &problem)
         };
-    probe.warnings = lowerings::warnings(image);
+    probe.warnings = lowering_warnings(image);
     probe.safe = probe.reason.is_none();
     Ok(probe)
 }
@@ -178,7 +178,7 @@ fn post_restart(image: &Image, id: BrokerId) -> BrokerPostRestart {
         Some(_) if probe.is_quarantined => Some("it is quarantined".to_owned()),
         Some(_) => describe(blocking.len(), &probe.partitions, "an ISR that lacks it"),
     };
-    probe.warnings = lowerings::warnings(image);
+    probe.warnings = lowering_warnings(image);
     probe.caught_up = probe.reason.is_none();
     probe.leaders = leaders.into_iter().collect();
     probe

@@ -7,12 +7,12 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::quorum::HealthResponse;
 use dmq_api::status::Code;
+use dmq_controller::health::log_directories;
 use dmq_runtime::handle::Handle;
 use dmq_runtime::metrics;
 use http::HeaderValue;
 use http::header::CONTENT_TYPE;
 
-use super::log_directories;
 use crate::error::ApiError;
 use crate::http::respond;
 use crate::state::App;
@@ -88,9 +88,8 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
         let (view, sizes) = (Arc::clone(&view), app.brokers.latest_sizes());
         let is_degraded = states.is_none_or(|it| it.under_replicated > 0);
         // Not on the scan thread, because a scrape must not queue behind listings.
-        let scan = tokio::task::spawn_blocking(move || {
-            log_directories::list(&view.image, &sizes, is_degraded)
-        });
+        let scan =
+            tokio::task::spawn_blocking(move || log_directories(&view.image, &sizes, is_degraded));
         directories = scan
             .await
             .map_err(|error| ApiError::new(Code::Internal, error.to_string()))?;

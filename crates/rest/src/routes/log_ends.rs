@@ -1,22 +1,18 @@
-//! The log ends that unclean elections compare, and what the verdict on the brokers says about those
-//! elections.
-
-use std::collections::BTreeSet;
+//! The log ends that unclean elections compare.
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::broker_health::FindingKind::{Elections, UncleanElection};
-use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_api::rest::log_ends::{LogEndList, ReplicaLogEnd};
 use dmq_api::rest::query::Consistency;
-use dmq_kafka::client::{ClientError, advice};
+use dmq_controller::health::why_logs_are_not_compared;
 use dmq_metadata::longest_log::{self, LogEnds, candidates};
-use dmq_metadata::{BrokerId, FeatureLevel, Image, Partition, PartitionKey, TopicId};
+use dmq_metadata::{BrokerId, Image, Partition, PartitionKey, TopicId};
 use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::controller::longest_log::log_ends;
 use serde::Deserialize;
 use utoipa_axum::routes;
 
+use super::broker_health::connection_state;
 use super::summary::on_scan_thread;
 use super::topics::{find, topic_ref};
 use crate::error::ApiError;
@@ -26,9 +22,6 @@ use crate::openapi::{ReadErrors, ValidationFailed};
 use crate::state::{App, Routes};
 
 const PARTITIONS_MAX: usize = 1_000;
-const NAMED_BROKERS_MAX: usize = 10;
-const PREVIEW: &str = "partitions elect --unclean --all --dry-run";
-const HELP: &str = "partitions elect --help";
 
 pub(crate) fn routes() -> Vec<Routes> {
     vec![routes!(get_log_ends)]
@@ -74,7 +67,8 @@ async fn get_log_ends(
     let (mut keys, view) =
         on_scan_thread(move || (select(&view.image, topic, number), view)).await?;
     let (image, mut body) = (&view.image, LogEndList::default());
-    body.unknown_reason = why_off(image, &app.brokers);
+    let connection = connection_state(&app.brokers, image);
+    body.unknown_reason = why_logs_are_not_compared(image, connection).map(|it| it.message);
     body.omitted_partitions = keys.len().saturating_sub(PARTITIONS_MAX) as u64;
     keys.truncate(PARTITIONS_MAX);
     let ends = log_ends(&app.handle, &app.brokers, image, &keys).await?;
@@ -136,137 +130,4 @@ fn why_unknown(
     }
     let error = brokers.log_end_error(broker);
     error.unwrap_or_else(|| "the broker has not loaded the partition yet".to_owned())
-}
-
-fn why_off(image: &Image, brokers: &BrokerClient) -> Option<String> {
-    if !image.serves_kafka() || image.compares_logs() {
-        return None;
-    }
-    let reason = if image.feature_level() < FeatureLevel::LONGEST_LOG {
-        "that requires feature level 8"
-    } else if !brokers.is_enabled() {
-        "`kafka.brokers.connect` is false"
-    } else if image.brokers().all(|it| it.kafka.is_none()) {
-        "no Kafka broker is registered"
-    } else if brokers.lacks_listener(image) {
-        let steps = advice::setup_steps(image).join("; ");
-        return Some(format!(
-            "the controller needs credentials to connect to the brokers: {steps}"
-        ));
-    } else {
-        "the controller has not enabled that yet"
-    };
-    Some(reason.to_owned())
-}
-
-fn failing(image: &Image, brokers: &BrokerClient) -> Option<String> {
-    let failing = image
-        .brokers()
-        .filter_map(|it| Some((it.id, brokers.log_end_error(it)?)));
-    let (ids, errors): (BTreeSet<BrokerId>, Vec<String>) = failing.unzip();
-    let error = errors.first()?;
-    let origin = if brokers.is_automatic() {
-        ". The controller chose the listener itself: `kafka.brokers.listener` names one and enables \
-         the TLS and SASL keys, and `kafka.brokers.connect: false` turns the connection off"
-    } else {
-        ""
-    };
-    Some(format!(
-        "failed to get log ends from {}, which unclean elections need: {error}{origin}",
-        named(&ids)
-    ))
-}
-
-fn unconfirmed(image: &Image, brokers: &BrokerClient) -> Option<String> {
-    let unchecked = image.brokers().filter(|it| brokers.is_unconfirmed(it));
-    let ids: BTreeSet<BrokerId> = unchecked.map(|it| it.id).collect();
-    (!ids.is_empty()).then(|| {
-        format!(
-            "a stale address of {} could make an unclean election choose the wrong log: {}",
-            named(&ids),
-            ClientError::IdentityDenied
-        )
-    })
-}
-
-/// Adds the choice that waiting partitions pose, what prevents a comparison, and recent elections.
-pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
-    let brokers = &app.brokers;
-    if !image.serves_kafka() {
-        return;
-    }
-    let status = app.handle.status();
-    health
-        .problems
-        .extend(waiting(image, &status.starting_brokers));
-    let kafka_brokers = image.brokers().filter(|it| it.kafka.is_some()).count();
-    if let Some(reason) = why_off(image, brokers).filter(|_| kafka_brokers > 1) {
-        let message = format!(
-            "unclean elections do not compare the replicas' logs, so a power cut can lose records \
-             that a replica still has: {reason}"
-        );
-        health.warnings.push(Elections.finding(message, HELP));
-    }
-    let warnings = [failing(image, brokers), unconfirmed(image, brokers)];
-    health.warnings.extend(
-        warnings
-            .into_iter()
-            .flatten()
-            .map(|it| Elections.finding(it, HELP)),
-    );
-    let now = status.log_time.max(image.log_time());
-    if let Some(recent) = image.recent_unclean_elections(now) {
-        let (counts, topic) = (recent.counts, &recent.latest_topic);
-        let message =
-            format!("recent unclean leader elections: {counts}; the latest was in topic {topic}");
-        let command = match image.topic_by_name(topic) {
-            Some(_) => format!("partitions list --topic {topic}"),
-            None => "partitions list".to_owned(),
-        };
-        health
-            .warnings
-            .push(UncleanElection.finding(message, command));
-    }
-}
-
-/// Covers the offline partitions that could have a leader now.
-fn waiting(image: &Image, starting: &[BrokerId]) -> Option<BrokerProblem> {
-    let (mut brokers, mut count, mut may_time_out) = (BTreeSet::new(), 0_usize, false);
-    for partition in image.offline_partitions() {
-        if candidates(image, partition).next().is_some() {
-            let awaited = longest_log::awaited(image, partition);
-            count += usize::from(!awaited.is_empty());
-            may_time_out |= !awaited.is_empty() && longest_log::has_fallback(image, partition);
-            brokers.extend(awaited);
-        }
-    }
-    let alternative = if image.compares_logs() && may_time_out {
-        "the longest remaining log, as the controller may do by itself after a timeout if that log \
-         has records"
-    } else if image.compares_logs() {
-        "the longest remaining log"
-    } else {
-        "a remaining replica"
-    };
-    let remedy = if brokers.iter().all(|id| starting.contains(id)) {
-        "let the absent replicas finish starting"
-    } else {
-        "bring the absent replicas back"
-    };
-    let message = format!(
-        "partitions that wait for {}: {count}; {remedy} to keep their records, or elect \
-         {alternative}",
-        named(&brokers)
-    );
-    (count > 0).then(|| Elections.finding(message, PREVIEW))
-}
-
-pub(super) fn named(brokers: &BTreeSet<BrokerId>) -> String {
-    let ids = brokers.iter().take(NAMED_BROKERS_MAX);
-    let ids = ids.map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    match brokers.len() {
-        1 => format!("broker {ids}"),
-        count if count <= NAMED_BROKERS_MAX => format!("brokers {ids}"),
-        count => format!("brokers {ids} and {} more", count - NAMED_BROKERS_MAX),
-    }
 }

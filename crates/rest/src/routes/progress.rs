@@ -8,11 +8,10 @@ use axum::response::Response;
 use dmq_api::rest::jobs::JobWait;
 use dmq_api::rest::progress::{CordonedBroker, MoveProgress, Progress, Wait, WaitReason};
 use dmq_api::rest::query::Consistency;
-use dmq_api::rest::sizes::ByteSize;
 use dmq_metadata::moves::{Jobs, MoveJob};
 use dmq_metadata::reassignment::{awaited_brokers, waits};
 use dmq_metadata::{BrokerId, Image, Partition};
-use dmq_runtime::brokers::{Copies, Shortfall, Snapshot};
+use dmq_runtime::brokers::{Copies, Snapshot};
 use serde::Deserialize;
 use utoipa_axum::routes;
 
@@ -164,36 +163,8 @@ pub(super) fn group_waits(image: &Image, copies: &Copies, moving: &[&Partition])
     let keys: BTreeSet<_> = moving.iter().map(|it| it.key()).collect();
     let mut shortfalls = copies.shortfalls(image);
     shortfalls.retain(|it| it.partitions.iter().any(|key| keys.contains(key)));
-    let starved = shortfalls.iter().map(|it| describe_shortfall(image, it));
+    let starved = shortfalls.iter().map(|it| it.describe(image));
     starved.chain(rows).collect()
-}
-
-pub(super) fn describe_shortfall(image: &Image, shortfall: &Shortfall) -> JobWait {
-    let first = shortfall
-        .partitions
-        .first()
-        .and_then(|(topic, number)| Some(format!("{}:{number}", image.topic_by_id(*topic)?.name)));
-    let first = first.unwrap_or_default();
-    let copies = match shortfall.partitions.len().saturating_sub(1) {
-        0 => format!("the copy of {first}"),
-        more => format!("the copies of {first} and {more} more"),
-    };
-    let id = shortfall.broker;
-    let mut row = JobWait::default();
-    row.reason = WaitReason::Throttle;
-    row.broker_id = Some(id.0);
-    row.message = format!(
-        "{copies} cannot finish, because broker {id} is throttled to {}/s and needs more than {}/s \
-         to keep up with the producers",
-        ByteSize::new(shortfall.rate),
-        ByteSize::new(shortfall.needed)
-    );
-    row.remedy = Some(format!(
-        "Raise the rate with `jobs throttle`. If another tool has set it, run `configs set brokers \
-         {id} {}=RATE`.",
-        shortfall.side.rate_config()
-    ));
-    row
 }
 
 /// Sums partitions instead of using the broker's own total, which is older and is unknown while

@@ -88,6 +88,11 @@ async fn verdict_counts_the_partitions_that_wait_for_a_release() {
         found.is_critical && found.message.ends_with("released and in sync: 1"),
         "{found:?}"
     );
+    assert_eq!(found.summary, "broker 1 is quarantined by an administrator");
+    assert_eq!(
+        found.advice.unwrap(),
+        "run `brokers release 1` once it is repaired"
+    );
     let preview = server.json("PUT", PREVIEW, "").await.json();
     assert_eq!(preview["underMinIsrPartitions"], json!(["pair-0"]));
 }
@@ -125,9 +130,12 @@ async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
             (found.command.as_str(), found.is_critical),
             (command, is_critical)
         );
-        assert!(
-            found.message.contains(&format!("because {obstacle};")),
-            "{found:?}"
+        let summary = format!("broker 1 appears to be sick ({evidence})");
+        let advice = found.advice.unwrap();
+        assert_eq!(found.summary, summary);
+        assert_eq!(
+            found.message,
+            format!("{summary}; it is not quarantined because {obstacle}; {advice}")
         );
     }
     let headline = format!("Broker 1 appears to be sick ({evidence}).");

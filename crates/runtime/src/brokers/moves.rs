@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use dmq_api::rest::progress::CopyProgress;
+pub use dmq_controller::health::Shortfall;
 use dmq_metadata::{BrokerId, Image, Partition, PartitionKey};
 
-pub use self::shortfall::Shortfall;
 use self::shortfall::Writes;
 use super::Snapshot;
 

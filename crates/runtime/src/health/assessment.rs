@@ -1,14 +1,10 @@
-//! Judges the health of a quorum from a node's status.
+//! Turns a node's status into the observations from which [`quorum`] judges its health.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use dmq_api::peer::MemberDetails;
-use dmq_api::rest::health::{MemberHealth, QuorumHealth, QuorumStatus};
+use dmq_controller::health::quorum::{self, MemberObservation, MissingVerdict, QuorumAssessment};
 use dmq_metadata::MemberId;
-use dmq_replica::Status;
-use dmq_settings::quorum::{
-    MemberState, alarm_problem, disk_problem, failures_tolerated, majority,
-};
 
 use crate::status::{PublishedStatus, member_state};
 
@@ -16,130 +12,36 @@ use crate::status::{PublishedStatus, member_state};
 type Details = BTreeMap<MemberId, MemberDetails>;
 
 /// Returns the verdict of the controller, whose status this must be.
-pub(super) fn assess(status: &PublishedStatus, details: &Details) -> QuorumHealth {
-    let state = |member: MemberId| member_state(status, member, details.contains_key(&member));
-    let count = |voters: &BTreeSet<MemberId>, wanted: MemberState| {
-        let matching = voters.iter().filter(|voter| state(**voter) == wanted);
-        matching.count()
-    };
-    // During a membership change, both the old and the new voters need a majority.
-    let (_, configuration) = &status.configuration;
-    let sets = [&configuration.voters, &configuration.outgoing];
-    let sets = || sets.into_iter().filter(|voters| !voters.is_empty());
-    let tolerated = sets()
-        .map(|voters| failures_tolerated(voters.len(), count(voters, MemberState::Up)))
-        .min();
-    let has_majority = sets()
-        .all(|voters| voters.len() - count(voters, MemberState::Down) >= majority(voters.len()));
-    let problems: Vec<String> = status
-        .members()
-        .flat_map(|member| problems(status, details, member, state(member)))
-        .collect();
-    let overall = if !has_majority {
-        QuorumStatus::Unavailable
-    } else if problems.is_empty() {
-        QuorumStatus::Healthy
-    } else {
-        QuorumStatus::Degraded
-    };
-    QuorumHealth {
-        from_controller: true,
-        failures_tolerated: tolerated.and_then(|count| u32::try_from(count).ok()),
-        ..describe(status, details, overall, problems, |it| state(it).name())
-    }
+pub(super) fn assess(status: &PublishedStatus, details: &Details) -> QuorumAssessment {
+    quorum::assess(status, &observe(status, details))
 }
 
-/// Describes the quorum for a node that lacks the controller's verdict because of `problem`.
 pub(super) fn missing(
     status: &PublishedStatus,
     details: &Details,
-    overall: QuorumStatus,
-    problem: String,
-) -> QuorumHealth {
-    describe(status, details, overall, vec![problem], |_| "Unknown")
+    why: MissingVerdict<'_>,
+) -> QuorumAssessment {
+    quorum::missing(status, &observe(status, details), why)
 }
 
-fn describe(
-    status: &PublishedStatus,
-    details: &Details,
-    overall: QuorumStatus,
-    problems: Vec<String>,
-    state: impl Fn(MemberId) -> &'static str,
-) -> QuorumHealth {
-    let member = |member: MemberId| {
-        let details = details.get(&member);
-        MemberHealth {
-            id: member.node.0,
-            is_voter: is_voter(status, member),
-            state: state(member).to_owned(),
-            url: status.contacts.get(&member).and_then(|it| it.url.clone()),
-            lag: lag(status, member),
-            version: details.map(|details| details.version.clone()),
-            certificate_expires_at: details.and_then(|details| details.certificate_expires_at),
-        }
+fn observe<'a>(status: &'a PublishedStatus, details: &'a Details) -> Vec<MemberObservation<'a>> {
+    let member = |id| MemberObservation {
+        id,
+        state: member_state(status, id, details.contains_key(&id)),
+        url: status.contacts.get(&id).and_then(|it| it.url.as_deref()),
+        details: details.get(&id),
     };
-    QuorumHealth {
-        node_id: status.node().0,
-        controller_id: status.leader_node().map(|leader| leader.0),
-        from_controller: false,
-        status: overall,
-        voters: u32::try_from(status.configuration.1.voters.len()).unwrap_or(u32::MAX),
-        failures_tolerated: None,
-        problems,
-        feature_level: status.feature_level.0,
-        members: status.members().map(member).collect(),
-    }
-}
-
-/// Lists a member's problems. Only the alarms of an observer count.
-fn problems(
-    status: &Status,
-    details: &Details,
-    member: MemberId,
-    state: MemberState,
-) -> Vec<String> {
-    let (id, votes) = (member.node.0, is_voter(status, member));
-    let unwell = state.problem(id, lag(status, member)).filter(|_| votes);
-    let mut problems: Vec<String> = unwell.into_iter().collect();
-    let row = status.rows.iter().find(|row| row.member == member);
-    let has_database = if member == status.identity.member {
-        problems.extend(status.alarms.keys().map(|it| alarm_problem(id, it.name())));
-        status.projection_is_healthy()
-    } else if let Some(row) = row.filter(|_| state != MemberState::Down) {
-        problems.extend(row.alarms.iter().map(|alarm| alarm_problem(id, alarm)));
-        row.projection_healthy
-    } else {
-        // The last report of a member that is down is stale.
-        true
-    };
-    if votes && !has_database {
-        problems.push(format!(
-            "the database of node {id} is unavailable or lagging; check the node's log"
-        ));
-    }
-    let used = details.get(&member).and_then(|it| it.disk_percent_used);
-    problems.extend(used.filter(|_| votes).and_then(|it| disk_problem(id, it)));
-    problems
-}
-
-fn is_voter(status: &Status, member: MemberId) -> bool {
-    let (_, members) = &status.configuration;
-    members.voters.contains(&member) || members.outgoing.contains(&member)
-}
-
-fn lag(status: &Status, member: MemberId) -> Option<u64> {
-    let progress = status.progress(member)?;
-    Some(status.last.index.0.saturating_sub(progress.matched.0))
+    status.members().map(member).collect()
 }
 
 #[cfg(test)]
 pub(super) mod tests {
     use std::sync::Arc;
 
-    use dmq_api::rest::health::QuorumStatus::{Degraded, Healthy, Unavailable};
+    use dmq_api::rest::health::QuorumStatus::{self, Degraded, Healthy, Unavailable};
     use dmq_metadata::{DirectoryId, FeatureLevel, Incarnation, LogIndex, NodeId, Term};
     use dmq_raft::{Configuration, EntryId, PeerStatus, Role};
-    use dmq_replica::{AlarmKind, MemberIdentity, ProjectionHealth, ReportRow};
+    use dmq_replica::{AlarmKind, MemberIdentity, ProjectionHealth, ReportRow, Status};
 
     use super::*;
     use crate::peer::AddressBook;
@@ -185,7 +87,7 @@ pub(super) mod tests {
     }
 
     fn summary(status: &PublishedStatus) -> (QuorumStatus, Option<u32>, usize) {
-        let got = assess(status, &Details::new());
+        let got = assess(status, &Details::new()).verdict;
         (got.status, got.failures_tolerated, got.problems.len())
     }
 
@@ -223,7 +125,7 @@ pub(super) mod tests {
         published.status.peers[0].matched = LogIndex(0);
         let polling = Details::from([(member(2), MemberDetails::default())]);
         for (details, expected) in [(Details::new(), "Down"), (polling, "Behind")] {
-            let got = assess(&published, &details);
+            let got = assess(&published, &details).verdict;
             assert_eq!(got.members[1].state, expected);
             assert_eq!(got.failures_tolerated, Some(0));
         }
@@ -261,7 +163,7 @@ pub(super) mod tests {
         status.peers[1].silent_ticks = 1_000;
         status.alarms.insert(AlarmKind::StateBudget, String::new());
         assert_eq!(
-            assess(&published, &Details::new()).problems,
+            assess(&published, &Details::new()).verdict.problems,
             [
                 "node 1 has raised alarm STATE_BUDGET; check its log",
                 "node 2 has raised alarm NO_SPACE; check its log",

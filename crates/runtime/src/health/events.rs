@@ -218,7 +218,7 @@ mod tests {
         ] {
             let mut recorder = Recorder::default();
             for state in states.split(' ') {
-                let mut verdict = assess(&controller(3), &BTreeMap::new());
+                let mut verdict = assess(&controller(3), &BTreeMap::new()).verdict;
                 verdict.from_controller = state != "Unknown";
                 state.clone_into(&mut verdict.members[2].state);
                 verdict.members.retain(|member| member.state != "Removed");

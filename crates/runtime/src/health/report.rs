@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use dmq_api::rest::broker_health::BrokerProblem;
 use dmq_api::rest::health::QuorumHealth;
 use dmq_replica::Status;
 use serde::{Deserialize, Serialize};
@@ -11,6 +12,9 @@ use serde::{Deserialize, Serialize};
 pub struct ControllerReport {
     #[serde(flatten)]
     pub(super) verdict: QuorumHealth,
+    /// The typed form of the verdict's problems.
+    #[serde(default)]
+    pub(super) findings: Vec<BrokerProblem>,
     #[serde(default)]
     pub(super) fencings: Vec<Fencing>,
     #[serde(default)]

@@ -2,26 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use dmq_controller::health::Shortfall;
 use dmq_metadata::throttle::Side;
-use dmq_metadata::{BrokerId, Image, Partition, PartitionKey};
+use dmq_metadata::{BrokerId, Image, Partition};
 
 use super::{Copies, Meter, SMOOTHING_MS, Snapshot, adding};
 
 /// A write rate counts against a throttle once it has this weight, which takes about half a minute.
 const SUSTAINED_MS: i128 = SMOOTHING_MS * 3 / 4;
-
-/// A broker whose throttle is used up by new records, so that its copies cannot catch up.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Shortfall {
-    pub broker: BrokerId,
-    pub side: Side,
-    /// The throttle, in bytes per second.
-    pub rate: u64,
-    /// The rate that only keeps pace with the producers.
-    pub needed: u64,
-    /// The copies that it holds back, of which there is at least one.
-    pub partitions: Vec<PartitionKey>,
-}
 
 /// Measures how fast the leader's log grows.
 #[derive(Clone, Copy, Default)]

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind, LogDirectory};
 use dmq_kafka::client::log_dirs::format_directory_id;
 use dmq_metadata::{BrokerId, DirectoryId, Image};
-use dmq_runtime::brokers::{Directory, Snapshot};
+use dmq_rebalance::sizes::{Directory, Snapshot};
 use dmq_settings::quorum::{DISK_PERCENT_MAX, disk_percent_used};
+
+use super::wording::Wording;
 
 /// The most directories that the problems name, and likewise the warnings.
 const NAMED_MAX: usize = 10;
@@ -16,7 +18,7 @@ type OfflineReplicas = BTreeMap<DirectoryId, (u64, u64)>;
 
 /// Lists the known directories of unfenced brokers. This scans all partitions, unless each has a
 /// leader and a full ISR. `is_degraded` is whether any may be under-replicated.
-pub(super) fn list(image: &Image, sizes: &Snapshot, is_degraded: bool) -> Vec<LogDirectory> {
+pub fn list(image: &Image, sizes: &Snapshot, is_degraded: bool) -> Vec<LogDirectory> {
     if !image.serves_kafka() {
         return Vec::new();
     }
@@ -94,6 +96,7 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, sizes: Option<&Sn
             kind.finding(message, format!("brokers get {broker}"))
                 .about("broker", broker)
         };
+        // The consequences are part of the summary, because the headline must show them.
         if directory.leaderless_replicas > 0 {
             problems.push(finding(
                 "offline, and may have the only copy of a partition, so do not wipe or replace it",
@@ -134,15 +137,18 @@ fn unmeasured(image: &Image, sizes: &Snapshot) -> Option<BrokerProblem> {
         .map(|it| it.id)
         .filter(|id| sizes.broker(*id).is_none())
         .collect();
-    let count = ids.len();
+    if ids.is_empty() {
+        return None;
+    }
+    let summary = format!("brokers whose disk usage is unknown: {}", ids.len());
+    let finding = FindingKind::DiskUsage.finding(summary, "brokers list");
     let cause = ids
         .iter()
-        .find_map(|id| Some(format!("; broker {id}: {}", sizes.error(*id)?)));
-    let message = format!(
-        "brokers whose disk usage is unknown: {count}{}",
-        cause.unwrap_or_default()
-    );
-    (count > 0).then(|| FindingKind::DiskUsage.finding(message, "brokers list"))
+        .find_map(|id| Some(format!("broker {id}: {}", sizes.error(*id)?)));
+    Some(match cause {
+        Some(cause) => finding.with_detail(&cause),
+        None => finding,
+    })
 }
 
 #[cfg(test)]

@@ -4,7 +4,10 @@ use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::broker_health::FindingKind::MinIsr;
 use dmq_metadata::{Image, PartitionState, min_isr};
 
-pub(super) fn warnings(image: &Image) -> Vec<String> {
+use super::wording::Wording;
+
+/// Describes each lowering.
+pub fn warnings(image: &Image) -> Vec<String> {
     let lowered = min_isr::lowered(image).into_iter();
     let warnings = lowered.filter_map(|(id, configured)| {
         Some(format!(
@@ -24,12 +27,16 @@ pub(super) fn report(image: &Image, health: &mut BrokerHealth) {
         health.warnings.push(warning);
     }
     for topic in min_isr::unverified(image) {
-        let (name, minimum) = (&topic.name, image.min_insync_replicas(topic.id));
-        let message = format!(
+        let name = &topic.name;
+        let minimum = image.min_insync_replicas(topic.id);
+        let summary = format!(
             "min.insync.replicas of topic {name} may have been lowered to {minimum} by a move \
-             before the rebuild, so set or unset it once no partition of the topic is moving"
+             before the rebuild"
         );
-        let warning = MinIsr.finding(message, format!("configs get topics {name}"));
+        let advice = "set or unset it once no partition of the topic is moving";
+        let warning = MinIsr
+            .finding(summary, format!("configs get topics {name}"))
+            .with_advice_after(", so ", advice);
         health.warnings.push(warning.about("topic", name));
     }
     let mut exposed = 0;

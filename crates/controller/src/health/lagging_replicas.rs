@@ -7,7 +7,7 @@ use dmq_metadata::quarantine::MissedIsrs;
 use dmq_metadata::throttle::{LISTS, Limits};
 use dmq_metadata::{BrokerId, Image, PartitionKey};
 
-use super::log_ends::named;
+use super::wording::{Wording, named};
 
 /// The most throttled topics that the verdict names.
 const NAMED_MAX: usize = 10;
@@ -44,15 +44,15 @@ fn throttled(image: &Image, limits: &Limits<'_>) -> Option<BrokerProblem> {
         }
     }
     let topic = &limits.topic.name;
-    let message = format!(
-        "a replication throttle of {} bytes/s limits how fast {} can catch up on topic {topic}; \
-         raise the rate, or delete the topic's {} if no move needs them",
+    let summary = format!(
+        "a replication throttle of {} bytes/s limits how fast {} can catch up on topic {topic}",
         rates.first()?,
         named(&brokers),
-        LISTS.join(" and "),
     );
-    let finding = FindingKind::Moves.finding(message, format!("configs get topics {topic}"));
-    Some(finding.about("topic", topic))
+    let lists = LISTS.join(" and ");
+    let advice = format!("raise the rate, or delete the topic's {lists} if no move needs them");
+    let finding = FindingKind::Moves.finding(summary, format!("configs get topics {topic}"));
+    Some(finding.with_advice(&advice).about("topic", topic))
 }
 
 fn stragglers(image: &Image, id: BrokerId) -> Option<BrokerProblem> {
@@ -60,17 +60,12 @@ fn stragglers(image: &Image, id: BrokerId) -> Option<BrokerProblem> {
     if missed.partitions.is_empty() || !missed.has_only_stragglers() {
         return None;
     }
-    let message = format!(
-        "broker {id} is in sync except for {}; if that lasts, look in its log for errors about them, \
-         such as a corrupt batch",
-        partition_names(image, missed.partitions.iter().map(|row| row.key()))
-    );
+    let names = partition_names(image, missed.partitions.iter().map(|row| row.key()));
+    let summary = format!("broker {id} is in sync except for {names}");
+    let advice = "if that lasts, look in its log for errors about them, such as a corrupt batch";
     let command = format!("partitions list --under-replicated --broker {id}");
-    Some(
-        FindingKind::Partitions
-            .finding(message, command)
-            .about("broker", id),
-    )
+    let finding = FindingKind::Partitions.finding(summary, command);
+    Some(finding.with_advice(advice).about("broker", id))
 }
 
 fn partition_names(image: &Image, keys: impl Iterator<Item = PartitionKey>) -> String {

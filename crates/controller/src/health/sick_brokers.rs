@@ -1,13 +1,16 @@
 //! The part of the verdict that covers quarantined, suspected and slow brokers.
 //!
-//! A message has the evidence before its first semicolon, where the headline ends. It has no
-//! durations, because the operator copies it into a condition.
+//! A summary has the evidence, and nothing that changes within a stage, because the operator records
+//! an event for each new one. A message has no durations, because the operator copies it into a
+//! condition.
 
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_api::rest::quarantine::{BrokerQuarantine, QuarantineStage};
-use dmq_controller::stalls::{Evidence, Finding, Obstacle};
 use dmq_metadata::quarantine::{self, Origin, Quarantine, Stage};
 use dmq_metadata::{BrokerId, Image};
+
+use super::wording::Wording;
+use crate::stalls::{Evidence, Finding, Obstacle};
 
 const INSPECT: &str = "check its disks, network and GC pauses";
 
@@ -59,47 +62,50 @@ fn of_quarantine(image: &Image, id: BrokerId, stored: &Quarantine) -> BrokerProb
     };
     let details = format!("brokers get {id}");
     if stored.stage == Stage::Probation {
-        let message = format!(
-            "broker {id} is on probation after a quarantine{reason}; the controller lets it lead \
-             again once it has stayed in sync"
-        );
-        return FindingKind::BrokerOnProbation.finding(message, details);
+        let summary = format!("broker {id} is on probation after a quarantine{reason}");
+        return FindingKind::BrokerOnProbation
+            .finding(summary, details)
+            .with_detail("the controller lets it lead again once it has stayed in sync");
     }
-    let message = match stored.origin {
-        Origin::Automatic => format!(
-            "broker {id} is quarantined{reason}; {INSPECT}, and the controller releases it once it \
-             recovers or restarts"
-        ),
-        Origin::Manual => format!(
-            "broker {id} is quarantined by an administrator{reason}; run `brokers release {id}` \
-             once it is repaired"
-        ),
-    };
-    let found = quarantine::assess(image, id);
-    let (kept, blocked) = (found.kept.len(), found.blocked.len());
-    let mut parts = vec![message];
-    parts.extend((kept > 0).then(|| format!("partitions that still depend on it: {kept}")));
-    parts.extend((blocked > 0).then(|| {
-        format!("partitions that reject writes with acks=all until it is released and in sync: {blocked}")
-    }));
-    let command = if parts.len() > 1 {
+    let impact = quarantine::assess(image, id);
+    let kept = impact.kept.len();
+    let blocked = impact.blocked.len();
+    let command = if kept + blocked > 0 {
         preview(id)
     } else {
         details
     };
+    let finding = |summary| FindingKind::BrokerQuarantined.finding(summary, command);
+    let mut found = match stored.origin {
+        Origin::Automatic => finding(format!("broker {id} is quarantined{reason}")).with_advice(
+            &format!("{INSPECT}, and the controller releases it once it recovers or restarts"),
+        ),
+        Origin::Manual => finding(format!(
+            "broker {id} is quarantined by an administrator{reason}"
+        ))
+        .with_advice(&format!("run `brokers release {id}` once it is repaired")),
+    };
+    if kept > 0 {
+        found = found.with_detail(&format!("partitions that still depend on it: {kept}"));
+    }
+    if blocked > 0 {
+        found = found.with_detail(&format!(
+            "partitions that reject writes with acks=all until it is released and in sync: {blocked}"
+        ));
+    }
     // Only the detector's evidence shows that the broker fails to serve what it keeps.
-    let is_critical = blocked > 0 || (kept > 0 && stored.origin == Origin::Automatic);
-    FindingKind::BrokerQuarantined
-        .finding(parts.join("; "), command)
-        .critical(is_critical)
+    found.critical(blocked > 0 || (kept > 0 && stored.origin == Origin::Automatic))
 }
 
 fn of_suspect(finding: &Finding) -> BrokerProblem {
-    let (id, evidence) = (finding.broker, &finding.evidence);
+    let id = finding.broker;
+    let evidence = &finding.evidence;
     let details = format!("brokers get {id}");
     if matches!(evidence, Evidence::Slow { .. }) {
-        let message = format!("broker {id} is slow ({evidence}); {INSPECT}");
-        return FindingKind::BrokerSlow.finding(message, details);
+        let summary = format!("broker {id} is slow ({evidence})");
+        return FindingKind::BrokerSlow
+            .finding(summary, details)
+            .with_advice(INSPECT);
     }
     let (advice, command) = match finding.obstacle {
         Some(Obstacle::SeveralSuspects | Obstacle::Ambiguous | Obstacle::ControllerUnsure) => (
@@ -129,9 +135,12 @@ fn of_suspect(finding: &Finding) -> BrokerProblem {
         finding.obstacle,
         Some(Obstacle::StillReplicating | Obstacle::Starting | Obstacle::ControllerUnsure)
     );
-    let message = format!("broker {id} appears to be sick ({evidence}); {status}; {advice}");
-    let found = FindingKind::BrokerSuspected.finding(message, command);
-    found.critical(!may_be_working)
+    let summary = format!("broker {id} appears to be sick ({evidence})");
+    FindingKind::BrokerSuspected
+        .finding(summary, command)
+        .with_detail(&status)
+        .with_advice(advice)
+        .critical(!may_be_working)
 }
 
 fn preview(id: BrokerId) -> String {

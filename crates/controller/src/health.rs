@@ -1,0 +1,152 @@
+//! The verdict on the cluster: what is a problem, a warning or a note. Clients display it, and have
+//! no rules of their own.
+
+mod elections;
+mod lagging_replicas;
+mod log_directories;
+mod lowerings;
+pub mod quorum;
+mod sick_brokers;
+mod unfinished;
+mod wording;
+
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
+use dmq_api::rest::cluster_health::ClusterHealth;
+use dmq_api::rest::jobs::Job;
+use dmq_metadata::reassignment::awaited_brokers;
+use dmq_metadata::{Image, StateCounts, WallTime};
+use dmq_rebalance::sizes::Snapshot;
+use dmq_replica::Status;
+use dmq_settings::quorum::MemberState;
+
+pub use self::elections::{BrokerConnection, ConnectionState, why_logs_are_not_compared};
+pub use self::log_directories::list as log_directories;
+pub use self::lowerings::warnings as lowering_warnings;
+use self::quorum::QuorumAssessment;
+pub use self::unfinished::{Shortfall, notes};
+use self::wording::Wording;
+use crate::stalls;
+
+/// What the verdict on the brokers is based on.
+pub struct HealthObservations<'a> {
+    pub now: WallTime,
+    pub image: &'a Image,
+    pub status: &'a Status,
+    /// The states of the image's partitions.
+    pub counts: StateCounts,
+    pub connection: BrokerConnection,
+    pub sizes: Snapshot,
+    /// The brokers that look sick, but are not quarantined.
+    pub suspects: Vec<stalls::Finding>,
+    /// A warning while brokers deny the controller the offsets that reveal a sick broker.
+    pub probe_denial: Option<String>,
+    pub shortfalls: Vec<Shortfall>,
+    /// Newest first.
+    pub jobs: &'a [Job],
+}
+
+/// Reports what is wrong with the brokers, their partitions and the jobs, causes before effects.
+pub fn assess_brokers(seen: &HealthObservations<'_>) -> BrokerHealth {
+    let image = seen.image;
+    let mut health = count(image, seen.counts).with_problems();
+    lowerings::report(image, &mut health);
+    let expects_sizes = seen.connection.state == ConnectionState::On;
+    log_directories::assess(&mut health, image, expects_sizes.then_some(&seen.sizes));
+    elections::assess(&mut health, seen);
+    if let Some(denial) = &seen.probe_denial {
+        health.warnings.push(BrokerProblem::new(denial, ""));
+    }
+    sick_brokers::assess(&mut health, image, &seen.suspects);
+    lagging_replicas::assess(&mut health, image);
+    let starved = seen.shortfalls.iter().map(|it| it.finding(image));
+    health.problems.extend(starved);
+    let now_ms = seen.now.0.unsigned_abs();
+    health
+        .warnings
+        .extend(unfinished::warnings(seen.jobs, now_ms));
+    health
+}
+
+fn count(image: &Image, counts: StateCounts) -> BrokerHealth {
+    let mut health = BrokerHealth::default();
+    health.brokers = image.brokers().count() as u64;
+    health.demoted_brokers = image.demoted_brokers().iter().map(|id| id.0).collect();
+    health.online_brokers = image.brokers().filter(|it| !it.fenced).count() as u64;
+    for id in image.brokers_with_replicas() {
+        match image.broker(id) {
+            Some(broker) if !broker.fenced => {}
+            Some(_) => health.fenced_brokers.push(id.0),
+            None => health.unregistered_brokers.push(id.0),
+        }
+    }
+    let stuck = image
+        .moving_partitions()
+        .filter(|it| awaited_brokers(image, it).next().is_some());
+    health.stuck_reassignments = stuck.count() as u64;
+    health.offline_partitions = counts.offline.into();
+    health.under_min_isr_partitions = counts.under_min_isr.into();
+    health.under_replicated_partitions = counts.under_replicated.into();
+    health
+}
+
+/// Stands in for the verdict on the brokers if the metadata cannot be read.
+pub fn unknown_brokers(why: &str) -> BrokerHealth {
+    let finding = FindingKind::Partitions.finding("the state of the partitions is unknown", "");
+    let mut health = BrokerHealth::default();
+    health.problems.push(finding.with_detail(why));
+    health
+}
+
+/// Combines the parts of the verdict. The quorum's problems are causes, so they go first.
+pub fn assess_cluster(
+    status: &Status,
+    quorum: &QuorumAssessment,
+    brokers: BrokerHealth,
+    notes: Vec<BrokerProblem>,
+) -> ClusterHealth {
+    let mut health = ClusterHealth::default();
+    health.problems = quorum.cluster_problems(status);
+    health.problems.extend(brokers.problems);
+    health.warnings = brokers.warnings;
+    health.notes = notes;
+    let members = quorum.verdict.members.iter();
+    health.unchecked_nodes = members
+        .filter(|it| it.is_voter && it.state == MemberState::Up.name() && it.version.is_none())
+        .map(|it| it.id)
+        .collect();
+    health.healthy = health.problems.is_empty();
+    health.headline = headline(&health);
+    health
+}
+
+/// Names the first problem that affects clients, or else the first cause.
+fn headline(health: &ClusterHealth) -> String {
+    let worst = health.problems.iter().min_by_key(|it| !it.is_critical);
+    let text = match worst {
+        Some(problem) => &problem.summary,
+        None if health.warnings.is_empty() => "the cluster is healthy",
+        None => "the cluster is healthy, but has warnings",
+    };
+    let (first, rest) = text.split_at_checked(1).unwrap_or(("", text));
+    format!("{}{rest}.", first.to_uppercase())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn headline_is_the_summary_of_the_first_critical_problem() {
+        let mut health = ClusterHealth::default();
+        health.problems = unknown_brokers("no quorum").problems;
+        assert_eq!(headline(&health), "The state of the partitions is unknown.");
+        let worse = BrokerProblem::new("broker 1 is quarantined (slow; ticket 7)", "");
+        health
+            .problems
+            .push(worse.with_advice("repair it").critical(true));
+        assert_eq!(
+            headline(&health),
+            "Broker 1 is quarantined (slow; ticket 7)."
+        );
+    }
+}
