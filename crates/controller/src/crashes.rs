@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use dmq_metadata::{BrokerId, BrokerSession};
+use dmq_metadata::{BrokerId, BrokerSession, Image};
 
 /// How often a reachable broker is probed, which is as often as a kubelet does by default.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -145,8 +145,7 @@ impl CrashDetector {
         self.targets.values().map(|it| (it.session, it.ip))
     }
 
-    /// Returns the probes to start now. `ports` returns the registered ports of a session, and none
-    /// if it is fenced or has been replaced.
+    /// Returns the probes to start now. `ports` is [`ports_of`] for the current image.
     pub fn start_probes(
         &mut self,
         is_leader: bool,
@@ -234,6 +233,14 @@ impl CrashDetector {
         let since = discovered.max(target.disconnected_at.map(|at| at + RECONNECT_TIME))?;
         (now >= since && !self.connections.contains_key(&target.session.broker_id)).then_some(since)
     }
+}
+
+/// Returns the registered ports of a Kafka broker's session, unless it is fenced or replaced.
+pub fn ports_of(image: &Image, session: BrokerSession) -> Vec<u16> {
+    let broker = image.broker(session.broker_id);
+    let serving = broker.filter(|it| it.epoch == session.epoch && !it.fenced && it.kafka.is_some());
+    let listeners = serving.iter().flat_map(|broker| &broker.listeners);
+    listeners.map(|listener| listener.port).collect()
 }
 
 #[cfg(test)]

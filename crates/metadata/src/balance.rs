@@ -48,7 +48,7 @@ pub fn unclean_elections(image: &Image) -> impl Iterator<Item = Operation> {
 
 /// Builds an election that is conditional on the leader epoch, so that it cannot undo a newer
 /// election.
-pub(crate) fn election(partition: &Partition, election: Election) -> Operation {
+pub fn election(partition: &Partition, election: Election) -> Operation {
     Operation::UpdateLeader(UpdateLeader {
         topic: TopicRef::Id(partition.topic_id),
         partition_id: partition.partition_id,

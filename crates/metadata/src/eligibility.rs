@@ -50,7 +50,7 @@ pub(crate) fn narrow(image: &Image, row: &Partition) -> Option<Box<Eligible>> {
 }
 
 /// Returns the smallest ISR size at which the leader advances the high watermark.
-pub(crate) fn minimum_isr(image: &Image, partition: &Partition) -> usize {
+pub fn minimum_isr(image: &Image, partition: &Partition) -> usize {
     let configured = image.min_insync_replicas(partition.topic_id) as usize;
     configured.min(partition.replicas.len())
 }

@@ -85,6 +85,7 @@ pub use controller::ControllerRegistration;
 pub use dedup::{DedupEntry, DedupKey, Fingerprint, Idempotency};
 pub use dedup_limits::KeyedWrite;
 pub use directories::Directories;
+pub use eligibility::minimum_isr;
 pub use envelope::Envelope;
 pub use group::Group;
 pub use hash::row_hash;

@@ -146,7 +146,7 @@ impl Partition {
     }
 
     /// Whether any replica, available or not, is known to hold every committed record.
-    pub(crate) fn has_clean_replica(&self) -> bool {
+    pub fn has_clean_replica(&self) -> bool {
         !self.isr.is_empty() || !self.eligible_replicas().is_empty()
     }
 

@@ -17,7 +17,6 @@ pub(crate) mod generators;
 mod golden;
 mod image;
 mod liveness;
-mod longest_log;
 mod min_isr;
 pub(crate) mod moves;
 mod names;

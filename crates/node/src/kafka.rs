@@ -11,24 +11,20 @@ mod heartbeats;
 mod holds;
 mod lanes;
 mod login;
-mod positions;
-mod probes;
 mod quorum;
 mod server;
 mod service;
 
-use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Instant;
 
-use dmq_controller::crashes::CrashDetector;
 use dmq_kafka::MetadataLog;
 use dmq_kafka::auth::Policy;
 use dmq_kafka::quota::Usage;
 use dmq_replica::{DriverInput, FeedInput, View};
 use dmq_runtime::config::KafkaConfig;
-use dmq_runtime::controller::quarantine::ContactSource;
-use dmq_runtime::health::Health;
+use dmq_runtime::controller::positions::Positions;
+use dmq_runtime::controller::{Activity, Controller};
 use dmq_runtime::metrics::{BrokerProgress, KafkaMetrics};
 use dmq_runtime::queue::Sender;
 use tokio::sync::watch;
@@ -36,7 +32,6 @@ use tokio::sync::watch;
 use self::denials::DenialLog;
 use self::fetch::SnapshotCache;
 pub(crate) use self::login::Authentication;
-use self::positions::Positions;
 pub(crate) use self::server::{connections_max, serve};
 
 /// The state that the applier and the listener's connections share.
@@ -44,22 +39,18 @@ pub(crate) struct Kafka {
     applied: RwLock<Applied>,
     /// Signalled after each change to `applied`.
     applies: watch::Sender<()>,
-    positions: Mutex<Positions>,
-    /// Signalled after a fetch is recorded in `positions`.
+    activity: Arc<Activity>,
+    /// Signalled after a fetch is recorded in `activity`.
     fetches: watch::Sender<()>,
-    detector: Mutex<CrashDetector>,
     fences_crashed_brokers: bool,
-    /// Whether this node advertises a loopback address.
-    is_on_loopback: bool,
     snapshots: SnapshotCache,
     policy: Policy,
     denials: DenialLog,
     quota_usage: Usage,
-    /// The time from which the clocks of `detector` and `quota_usage` count.
+    /// The time from which the clock of `quota_usage` counts.
     started: Instant,
     metrics: KafkaMetrics,
     driver: Sender<DriverInput>,
-    health: Arc<Health>,
 }
 
 /// The log and the view at its end. They share a lock, so that they always agree.
@@ -76,10 +67,8 @@ impl Kafka {
         view: &View,
         config: &KafkaConfig,
         metrics: KafkaMetrics,
-        driver: Sender<DriverInput>,
-        health: Arc<Health>,
+        controller: &Controller,
     ) -> Self {
-        let host = config.endpoint.host.as_str();
         Self {
             applied: RwLock::new(Applied {
                 log: MetadataLog::new(&view.image, view.last.term, config.kept_records),
@@ -87,20 +76,16 @@ impl Kafka {
                 had_acls: view.image.has_acls(),
             }),
             applies: watch::Sender::new(()),
-            positions: Mutex::default(),
+            activity: Arc::clone(&controller.activity),
             fetches: watch::Sender::new(()),
-            detector: Mutex::default(),
             fences_crashed_brokers: config.fences_crashed_brokers,
-            is_on_loopback: host == "localhost"
-                || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()),
             snapshots: SnapshotCache::default(),
             policy: config.policy.clone(),
             denials: DenialLog::new(metrics.denials.clone()),
             quota_usage: Usage::new(config.quota_burst),
             started: Instant::now(),
             metrics,
-            driver,
-            health,
+            driver: controller.driver.clone(),
         }
     }
 
@@ -177,10 +162,6 @@ impl Kafka {
         brokers.map(|broker| progress(broker.id.0)).collect()
     }
 
-    pub(crate) fn contacts(self: Arc<Self>) -> ContactSource {
-        Box::new(move |term| self.positions().contacts(term, Instant::now()))
-    }
-
     fn view(&self) -> Arc<View> {
         Arc::clone(&self.applied().view)
     }
@@ -189,13 +170,7 @@ impl Kafka {
         self.applied.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn detector(&self) -> MutexGuard<'_, CrashDetector> {
-        self.detector.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn positions(&self) -> MutexGuard<'_, Positions> {
-        self.positions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.activity.positions()
     }
 }

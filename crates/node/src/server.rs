@@ -21,10 +21,7 @@ use std::time::Duration;
 use dmq_replica::{DriverInput, ExitReason};
 use dmq_rest::{Forwarding, Java, Rest};
 use dmq_runtime::accounts::{Accounts, PlainUsers};
-use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::config::{Config, Sources};
-use dmq_runtime::controller::quarantine::QuarantineRunner;
-use dmq_runtime::controller::{broker_configs, longest_log};
 use dmq_runtime::exit::{Exit, Failure};
 use dmq_runtime::queue::Sender;
 use dmq_runtime::status::PublishedStatus;
@@ -97,7 +94,6 @@ pub async fn serve(
         .map(|_| runtimes::for_kafka())
         .transpose()?;
     let mut components = Components::start(&config, recovered)?;
-    let brokers = BrokerClient::new(config.brokers(), &components.handle);
     let servers = Servers::start(
         &config,
         Users {
@@ -105,19 +101,14 @@ pub async fn serve(
             plain: plain_users,
             java,
         },
-        brokers.clone(),
         ports,
         &components,
         &clients,
         kafka_runtime.as_ref(),
     );
     let mut background = components.background(&config, sources, &options);
-    // On the client runtime, so that large responses cannot delay peers or broker heartbeats.
-    background.push(clients.spawn(longest_log::run(components.handle.clone(), brokers.clone())));
-    let quarantines = components.quarantine_runner(&config, &brokers);
-    background.extend(quarantines.map(|runner| clients.spawn(runner.run())));
-    background.push(clients.spawn(brokers.run(components.handle.clone())));
-    background.push(clients.spawn(servers.rest.job_runner().run()));
+    let controller = &components.controller;
+    background.extend(controller.spawn(&config, &clients, kafka_runtime.as_ref()));
     background.push(components.watch_stalls(kafka_runtime, clients));
     tracing::info!(
         node = config.node_id.0,
@@ -185,21 +176,6 @@ async fn notify_when_drained(
 }
 
 impl Components {
-    fn quarantine_runner(
-        &self,
-        config: &Config,
-        brokers: &BrokerClient,
-    ) -> Option<QuarantineRunner> {
-        Some(QuarantineRunner {
-            handle: self.handle.clone(),
-            health: Arc::clone(&self.health),
-            brokers: brokers.clone(),
-            mode: config.kafka.as_ref()?.quarantine,
-            session_timeout: config.broker_session_timeout,
-            contacts: self.kafka.clone()?.contacts(),
-        })
-    }
-
     fn watch_stalls(
         &self,
         kafka: Option<runtime::Handle>,
@@ -221,8 +197,7 @@ impl Components {
         }
     }
 
-    /// Spawns the background tasks that reload addresses and certificates, issue the controller's
-    /// own writes and bootstrap a new quorum.
+    /// Spawns the background tasks that reload addresses and certificates, and bootstrap a new quorum.
     fn background(
         &self,
         config: &Config,
@@ -244,30 +219,6 @@ impl Components {
             Arc::clone(&self.own),
             self.driver.clone(),
         )));
-        tasks.push(tokio::spawn(dmq_runtime::controller::balancer::run(
-            self.handle.clone(),
-        )));
-        tasks.extend(config.kafka.clone().map(|kafka| {
-            let (handle, driver) = (self.handle.clone(), self.driver.clone());
-            tokio::spawn(broker_configs::run(handle, kafka, driver))
-        }));
-        tasks.push(tokio::spawn(dmq_runtime::controller::registration::run(
-            self.handle.clone(),
-        )));
-        tasks.push(tokio::spawn(dmq_runtime::controller::kafka::run(
-            self.handle.clone(),
-            config.kafka.clone(),
-            self.driver.clone(),
-        )));
-        tasks.push(tokio::spawn(
-            dmq_runtime::controller::noop_writer::run_for_kafka(self.handle.clone()),
-        ));
-        if let Some(interval) = config.raft.max_idle_interval {
-            tasks.push(tokio::spawn(dmq_runtime::controller::noop_writer::run(
-                self.handle.clone(),
-                interval,
-            )));
-        }
         tasks.push(tokio::spawn(lifecycle::warn_until_ready(
             self.handle.clone(),
             self.book.clone(),

@@ -74,7 +74,7 @@ pub struct Settings {
     pub rate_limit: RateLimit,
     /// `None` if the Kafka listener is disabled.
     pub kafka: Option<KafkaListener>,
-    /// The sizes that Kafka brokers report.
+    /// The controller's client to the Kafka brokers.
     pub brokers: BrokerClient,
     pub tls: NodeTls,
     /// How long an idle keep-alive connection stays open.
@@ -114,6 +114,7 @@ impl Rest {
     pub fn new(
         handle: Handle,
         health: Arc<Health>,
+        jobs: Arc<JobRunner>,
         metrics: Arc<Metrics>,
         settings: Settings,
     ) -> Self {
@@ -134,7 +135,7 @@ impl Rest {
         let gate = Gate::new(admins, settings.accounts, settings.rate_limit);
         Self {
             app: App(Arc::new(AppParts {
-                jobs: Arc::new(JobRunner::new(handle.clone(), settings.brokers.clone())),
+                jobs,
                 handle,
                 health,
                 pending_bytes: routes::jobs::PendingBytes::default(),
@@ -159,11 +160,6 @@ impl Rest {
             open_files: settings.open_files,
             connections: Arc::default(),
         }
-    }
-
-    /// Returns the runner of the jobs that this server accepts. The caller must run it.
-    pub fn job_runner(&self) -> Arc<JobRunner> {
-        Arc::clone(&self.app.jobs)
     }
 
     /// Returns the number of open connections across all listeners.

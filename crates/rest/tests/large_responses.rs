@@ -17,6 +17,7 @@ use dmq_replica::{
 };
 use dmq_rest::{Forwarding, Rest, Settings, Surface};
 use dmq_runtime::change_buffer::ChangeLog;
+use dmq_runtime::controller::jobs::JobRunner;
 use dmq_runtime::handle::{CommandRequest, Handle, HandleError, Member, SnapshotFile};
 use dmq_runtime::metrics::Metrics;
 use dmq_runtime::peer::AddressBook;
@@ -135,7 +136,14 @@ async fn served(
             election: Duration::ZERO,
         },
     };
-    let rest = Rest::new(handle, Arc::default(), Arc::new(Metrics::new()), settings);
+    let jobs = Arc::new(JobRunner::new(handle.clone(), settings.brokers.clone()));
+    let rest = Rest::new(
+        handle,
+        Arc::default(),
+        jobs,
+        Arc::new(Metrics::new()),
+        settings,
+    );
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let stop = watch::Sender::new(false);

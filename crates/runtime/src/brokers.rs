@@ -2,7 +2,6 @@
 //! the progress of reassignments. These are observations, so they exist only in memory. See "Sizes"
 //! in `docs/development/kafka-listener.md`.
 
-mod backoff;
 mod client;
 mod collector;
 mod credentials;
@@ -20,14 +19,13 @@ use arc_swap::ArcSwap;
 use dmq_metadata::{Broker, Image};
 pub use dmq_rebalance::sizes::{Directory, Report, Snapshot, Space};
 
-pub(crate) use self::backoff::ElectionRetries;
 use self::client::Client;
 pub(crate) use self::client::TIMEOUT;
 use self::collector::{Collector, Scope};
 pub use self::credentials::check_files;
 pub(crate) use self::log_ends::LogEndClient;
+pub use self::moves::Copies;
 use self::moves::Moves;
-pub use self::moves::{Copies, Shortfall};
 pub(crate) use self::offsets::OffsetProbes;
 pub(crate) use self::source::blocking;
 use crate::config::BrokersConfig;

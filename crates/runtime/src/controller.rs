@@ -1,12 +1,132 @@
-//! Controller-only tasks: leader balancing, member registration, Kafka's voters and broker configs,
-//! unclean elections, quarantines, move jobs, no-op entries and quotas.
+//! Drives [`dmq_controller`]: gives it observations, runs its probes, commits its commands and
+//! publishes its findings. It also keeps the log's registrations and Kafka voters up to date.
+//!
+//! Each concern is a task of its own, so a slow one, such as a plan, never delays a fence. A task
+//! acts only through a [`Tenure`].
 
+mod activity;
 pub mod balancer;
 pub mod broker_configs;
+mod crashes;
 pub mod jobs;
 pub mod kafka;
 pub mod longest_log;
 pub mod noop_writer;
-pub mod quarantine;
+pub mod positions;
 pub mod quota;
 pub mod registration;
+mod stalls;
+mod tenure;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use dmq_controller::LocalState;
+use dmq_replica::{DriverInput, View};
+use tokio::runtime::Handle as Runtime;
+use tokio::task::JoinHandle;
+
+pub use self::activity::{Activity, Presence};
+use self::jobs::JobRunner;
+pub use self::tenure::Tenure;
+use crate::brokers::{BrokerClient, uptime};
+use crate::config::Config;
+use crate::handle::Handle;
+use crate::health::Health;
+use crate::queue::Sender;
+use crate::status::PublishedStatus;
+
+/// What the controller's tasks share with each other and with the front ends.
+#[derive(Clone)]
+pub struct Controller {
+    pub handle: Handle,
+    pub health: Arc<Health>,
+    pub brokers: BrokerClient,
+    pub jobs: Arc<JobRunner>,
+    pub activity: Arc<Activity>,
+    pub driver: Sender<DriverInput>,
+}
+
+impl Controller {
+    pub fn new(config: &Config, handle: Handle, driver: Sender<DriverInput>) -> Self {
+        let brokers = BrokerClient::new(config.brokers(), &handle);
+        Self {
+            jobs: Arc::new(JobRunner::new(handle.clone(), brokers.clone())),
+            handle,
+            health: Arc::default(),
+            brokers,
+            activity: Arc::default(),
+            driver,
+        }
+    }
+
+    /// Starts the tasks, on every node. Those that only write run on the current runtime.
+    ///
+    /// Those that ask the brokers run on `clients`, so that large responses cannot delay peers or
+    /// heartbeats. The crash detector runs on `kafka`, with the listener whose connections it judges.
+    pub fn spawn(
+        &self,
+        config: &Config,
+        clients: &Runtime,
+        kafka: Option<&Runtime>,
+    ) -> Vec<JoinHandle<()>> {
+        let handle = || self.handle.clone();
+        let driver = || self.driver.clone();
+        let mut tasks = vec![
+            tokio::spawn(Tenure::each(handle(), balancer::run)),
+            tokio::spawn(Tenure::each(handle(), registration::run)),
+            tokio::spawn(Tenure::each(handle(), noop_writer::run_for_kafka)),
+            tokio::spawn(kafka::run(handle(), config.kafka.clone(), driver())),
+            clients.spawn(self.brokers.clone().run(handle())),
+            clients.spawn(longest_log::run(handle(), self.brokers.clone())),
+            clients.spawn(Arc::clone(&self.jobs).run()),
+        ];
+        if let Some(interval) = config.raft.max_idle_interval {
+            let write = move |tenure| noop_writer::run(tenure, interval);
+            tasks.push(tokio::spawn(Tenure::each(handle(), write)));
+        }
+        let Some((listener, runtime)) = config.kafka.clone().zip(kafka) else {
+            return tasks;
+        };
+        if listener.fences_crashed_brokers {
+            tasks.push(runtime.spawn(crashes::run(self.clone(), listener.endpoint.clone())));
+        }
+        let controller = self.clone();
+        let mode = listener.quarantine;
+        let session_timeout = config.broker_session_timeout;
+        let detect = move |tenure| stalls::run(controller.clone(), tenure, mode, session_timeout);
+        tasks.push(clients.spawn(Tenure::each(handle(), detect)));
+        tasks.push(tokio::spawn(broker_configs::run(
+            handle(),
+            listener,
+            driver(),
+        )));
+        tasks
+    }
+}
+
+/// A node's state at one time, for a decision on a blocking thread.
+struct Moment {
+    now: Duration,
+    status: Arc<PublishedStatus>,
+    view: Arc<View>,
+}
+
+impl Moment {
+    /// The clock comes first, so that the state is at least as recent as the time.
+    fn of(handle: &Handle) -> Self {
+        Self {
+            now: uptime(),
+            status: handle.status(),
+            view: handle.view(),
+        }
+    }
+
+    fn local(&self) -> LocalState<'_> {
+        LocalState {
+            now: self.now,
+            image: &self.view.image,
+            status: &self.status,
+        }
+    }
+}

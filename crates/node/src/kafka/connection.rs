@@ -9,6 +9,7 @@ use std::time::Duration;
 use dmq_kafka::auth::Client;
 use dmq_kafka::sasl::{Session, Step};
 use dmq_kafka::{Body, Request};
+use dmq_runtime::controller::Presence;
 use dmq_runtime::net::connection_limit::{Activity, InFlight};
 use dmq_runtime::net::rejection_log::RejectionLog;
 use dmq_runtime::net::tls::HANDSHAKE;
@@ -21,7 +22,6 @@ use tokio_rustls::TlsAcceptor;
 use super::admission::{Admitted, Received};
 use super::frames::{self, TRANSFER_TIMEOUT};
 use super::login::{Authentication, Login, explain_handshake, principal_of};
-use super::probes::Presence;
 use super::server::wait_for_stop;
 use super::service::Service;
 
@@ -95,7 +95,7 @@ impl Port {
             },
             login_deadline: Instant::now() + LOGIN_TIMEOUT,
             pause: Duration::ZERO,
-            presence: Presence::new(&self.service.kafka),
+            presence: self.service.kafka.activity.connect(),
             activity,
             stop,
         };

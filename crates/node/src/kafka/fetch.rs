@@ -9,11 +9,11 @@ use dmq_kafka::{
     Body, Encoded, Failure, FrameError, Responder, ResponseError, Snapshot, fetch, snapshot,
 };
 use dmq_metadata::{BrokerId, DirectoryId};
+use dmq_runtime::controller::Presence;
+use dmq_runtime::controller::positions::{FetchState, LastFetch};
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 
-use super::positions::{FetchState, LastFetch};
-use super::probes::Presence;
 use super::service::Service;
 use super::{Kafka, quorum};
 

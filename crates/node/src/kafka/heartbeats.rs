@@ -8,10 +8,10 @@ use dmq_kafka::{Failure, Responder, heartbeat};
 use dmq_metadata::BrokerSession;
 use dmq_metadata::liveness::Heartbeat;
 use dmq_replica::{HeartbeatOutcome, RequestError};
+use dmq_runtime::controller::Presence;
 use dmq_runtime::handle::HandleError;
 
 use super::calls;
-use super::probes::Presence;
 use super::service::Service;
 
 impl Service {
@@ -43,7 +43,10 @@ impl Service {
         if self.kafka.fences_crashed_brokers && !outcome.fenced && !outcome.should_shut_down {
             let (broker_id, epoch) = (outcome.broker, outcome.epoch);
             let session = BrokerSession { broker_id, epoch };
-            self.kafka.detector().locate(session, client.address);
+            self.kafka
+                .activity
+                .crashes()
+                .locate(session, client.address);
         }
         // The response omits a quarantine, because a starting broker would not open its ports.
         Ok(BrokerHeartbeatResponse::default()

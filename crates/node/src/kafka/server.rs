@@ -19,7 +19,7 @@ use super::connection::Port;
 use super::lanes::Lanes;
 use super::login::Authentication;
 use super::service::Service;
-use super::{Kafka, holds, probes};
+use super::{Kafka, holds};
 
 /// A broker opens about six connections.
 const CONNECTIONS_MAX: usize = 8_192;
@@ -64,9 +64,6 @@ pub(crate) async fn serve(
     let mut tasks = JoinSet::new();
     tasks.spawn(upkeep(service.clone()));
     tasks.spawn(holds::store(service.clone()));
-    if service.kafka.fences_crashed_brokers {
-        tasks.spawn(probes::run(service.clone()));
-    }
     let port = Arc::new(Port::new(service, authentication));
     let limit = connections_max().min(budget / CONNECTION_BYTES);
     let mut slots = Slots::new(limit);

@@ -10,6 +10,7 @@ use dmq_kafka::{
 use dmq_metadata::Term;
 use dmq_replica::{ReadRequest, RequestError, View};
 use dmq_runtime::brokers::BrokerClient;
+use dmq_runtime::controller::Presence;
 use dmq_runtime::handle::{Handle, HandleError};
 use dmq_runtime::ids::new_topic_id;
 use dmq_runtime::status::PublishedStatus;
@@ -17,7 +18,6 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::lanes::{Lanes, Workers};
-use super::probes::Presence;
 use super::{Kafka, quorum};
 
 /// How long a request waits for a new leader to apply its first entry.

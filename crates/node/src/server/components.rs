@@ -8,9 +8,11 @@ use dmq_raft::Role;
 use dmq_replica::{DriverInput, ExitReason, Member, MemberIdentity, Status};
 use dmq_runtime::call::DRIVER_QUEUE_MAX;
 use dmq_runtime::config::{Config, Reloads};
+use dmq_runtime::controller::Controller;
 use dmq_runtime::exit::{Exit, Failure};
 use dmq_runtime::handle::Handle;
-use dmq_runtime::health::{self, Health};
+use dmq_runtime::health;
+use dmq_runtime::identity::NodeIdentity;
 use dmq_runtime::member::RunningMember;
 use dmq_runtime::metrics::Metrics;
 use dmq_runtime::peer::StatusView;
@@ -35,7 +37,7 @@ use crate::kafka::Kafka;
 /// The components of a running member and the state that they share.
 pub(super) struct Components {
     pub(super) handle: Handle,
-    pub(super) health: Arc<Health>,
+    pub(super) controller: Controller,
     /// `None` if the Kafka listener is disabled.
     pub(super) kafka: Option<Arc<Kafka>>,
     pub(super) metrics: Arc<Metrics>,
@@ -76,12 +78,7 @@ impl Components {
         let url = config.server.advertised_url.clone();
         let kafka = config.kafka.as_ref().map(|kafka| kafka.endpoint.clone());
         let mut view = StatusView::new(url.clone(), book.clone()).with_kafka(kafka.clone());
-        let not_started = Status::new(MemberIdentity {
-            cluster_id: identity.cluster.to_string(),
-            incarnation: identity.incarnation,
-            member: identity.member,
-        });
-        let published = watch::Sender::new(Arc::new(view.update(not_started)));
+        let published = watch::Sender::new(Arc::new(view.update(not_started(&identity))));
         let status = published.subscribe();
         let running = RunningMember::new(&member, driver.clone(), status.clone(), config);
         let running = Arc::new(running);
@@ -105,15 +102,16 @@ impl Components {
             metrics: Arc::clone(&running.metrics),
             exits,
         };
-        let health = Arc::<Health>::default();
+        let handle = Handle::new(running.clone(), status);
+        let controller = Controller::new(config, handle.clone(), driver.clone());
+        let listener = config.kafka.as_ref().map(|config| {
+            let metrics = running.metrics.kafka.clone();
+            Arc::new(Kafka::new(&member.view, config, metrics, &controller))
+        });
         let mut components = Self {
-            handle: Handle::new(running.clone(), status),
-            kafka: config.kafka.as_ref().map(|config| {
-                let metrics = running.metrics.kafka.clone();
-                let (driver, health) = (driver.clone(), Arc::clone(&health));
-                Arc::new(Kafka::new(&member.view, config, metrics, driver, health))
-            }),
-            health,
+            handle,
+            kafka: listener,
+            controller,
             metrics: Arc::clone(&running.metrics),
             own: Arc::clone(&outputs.own),
             tls,
@@ -251,7 +249,7 @@ impl Components {
         let (handle, claims) = (self.handle.clone(), self.handle.clone());
         let data_dir = self.data_dir.clone();
         let links = Arc::clone(&self.links);
-        let (health, tls) = (Arc::clone(&self.health), self.tls.clone());
+        let (health, tls) = (Arc::clone(&self.controller.health), self.tls.clone());
         let polled = self.handle.clone();
         let (members, leader) = (self.handle.clone(), self.handle.clone());
         let (book, linked) = (self.book.clone(), Arc::clone(&self.links));
@@ -278,7 +276,7 @@ impl Components {
     /// Spawns the tasks that follow the health of the members and brokers.
     pub(super) fn watch_health(&self) -> [JoinHandle<()>; 2] {
         let (links, own) = (Arc::clone(&self.links), Arc::clone(&self.own));
-        let (health, handle) = (Arc::clone(&self.health), self.handle.clone());
+        let (health, handle) = (Arc::clone(&self.controller.health), self.handle.clone());
         let brokers = health::watch_brokers(Arc::clone(&health), handle.clone());
         let members = health::watch_members(health, handle, links, own, self.tls.clone());
         [tokio::spawn(members), tokio::spawn(brokers)]
@@ -305,4 +303,12 @@ impl Components {
             self.driver.close();
         }
     }
+}
+
+fn not_started(identity: &NodeIdentity) -> Status {
+    Status::new(MemberIdentity {
+        cluster_id: identity.cluster.to_string(),
+        incarnation: identity.incarnation,
+        member: identity.member,
+    })
 }

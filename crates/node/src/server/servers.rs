@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use dmq_rest::{Java, Rest, Surface};
 use dmq_runtime::accounts::{Accounts, PlainUsers, RateLimit};
-use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::config::{Config, KafkaConfig};
 use dmq_runtime::net::listener::Listener;
 use dmq_runtime::peer::PeerTls;
@@ -38,12 +37,12 @@ impl Servers {
     pub(super) fn start(
         config: &Config,
         users: Users,
-        brokers: BrokerClient,
         ports: Ports<Listener>,
         components: &Components,
         clients: &runtime::Handle,
         kafka_runtime: Option<&runtime::Handle>,
     ) -> Self {
+        let controller = &components.controller;
         let (stop, stopped) = watch::channel(false);
         let rate_limit = RateLimit::new(config.wrong_tokens_per_second);
         let settings = dmq_rest::Settings {
@@ -59,13 +58,14 @@ impl Servers {
             directory: config.node_dir(),
             has_page: config.server.has_page,
             open_files: open_files_for_rest(components),
-            brokers: brokers.clone(),
+            brokers: controller.brokers.clone(),
         };
         let rest = {
             let _on_clients = clients.enter();
             Rest::new(
                 components.handle.clone(),
-                Arc::clone(&components.health),
+                Arc::clone(&controller.health),
+                Arc::clone(&controller.jobs),
                 Arc::clone(&components.metrics),
                 settings,
             )
@@ -106,6 +106,7 @@ impl Servers {
         ) {
             let login = authentication(kafka, components, users.accounts, users.plain, rate_limit);
             let (handle, budget) = (components.handle.clone(), config.memory.kafka_budget());
+            let brokers = controller.brokers.clone();
             let serving =
                 crate::kafka::serve(listener, handle, brokers, state, login, budget, stopped);
             tasks.push(runtime.spawn(serving));

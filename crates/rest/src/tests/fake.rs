@@ -27,6 +27,7 @@ use dmq_replica::{
 };
 use dmq_runtime::accounts::{Accounts, RateLimit};
 use dmq_runtime::change_buffer::ChangeLog;
+use dmq_runtime::controller::jobs::JobRunner;
 use dmq_runtime::handle::*;
 use dmq_runtime::metrics::Metrics;
 use dmq_runtime::status::{Contact, PublishedStatus};
@@ -487,7 +488,14 @@ impl TestServer {
         let member = Arc::new(FakeMember::new());
         let status = watch::Sender::new(Arc::new(leader_status()));
         let handle = Handle::new(member.clone(), status.subscribe());
-        let rest = Rest::new(handle, Arc::default(), Arc::new(Metrics::new()), settings);
+        let jobs = Arc::new(JobRunner::new(handle.clone(), settings.brokers.clone()));
+        let rest = Rest::new(
+            handle,
+            Arc::default(),
+            jobs,
+            Arc::new(Metrics::new()),
+            settings,
+        );
         let router = router(rest.app.clone(), Surface::Full);
         Self {
             member,

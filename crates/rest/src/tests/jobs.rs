@@ -33,7 +33,7 @@ fn cluster(level: FeatureLevel, sizes: BrokerClient) -> TestServer {
         server.member.broker(id);
     }
     create(&server, 0, "t", &[&[1], &[1]]);
-    tokio::spawn(server.rest.job_runner().run());
+    tokio::spawn(server.rest.app.jobs.clone().run());
     server
 }
 
@@ -310,7 +310,7 @@ async fn job_shows_the_error_of_a_step_that_keeps_failing() {
     server
         .member
         .fail_with(|| HandleError::Internal("broken".to_owned()));
-    server.rest.job_runner().settle(None).await;
+    server.rest.app.jobs.settle(None).await;
     let jobs = rows(&server.rest.app, &server.member.view().image);
     let wait = &jobs[0].waiting_for[0];
     assert!(

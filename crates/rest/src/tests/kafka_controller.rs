@@ -1,12 +1,12 @@
 //! Tests how the controller enables Kafka and maintains its voters, and how the API reports it.
 
 use dmq_metadata::{
-    AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, FeatureLevel, Rejection,
+    AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, FeatureLevel, Noop, Rejection,
     Scope, Term,
 };
 use dmq_raft::{Configuration, Role};
 use dmq_runtime::config::KafkaEndpoint;
-use dmq_runtime::controller::{broker_configs, kafka, noop_writer};
+use dmq_runtime::controller::{Tenure, broker_configs, kafka, noop_writer};
 use dmq_runtime::handle::{Handle, Member as _};
 use serde_json::{Value, json};
 
@@ -74,7 +74,7 @@ async fn initial_replication_factor_is_stored_once_kafka_is_enabled_and_replaces
     let stored = async |factor| {
         let handle = handle(&server);
         let outcome = broker_configs::store_replication_factor(&handle, factor).await;
-        assert_eq!(outcome, Ok(()));
+        outcome.unwrap();
         server.member.view().image.default_replication_factor()
     };
     assert_eq!(stored(3).await, 1);
@@ -146,8 +146,31 @@ async fn kafka_is_enabled_only_by_a_caught_up_controller_with_a_listener_at_leve
     for (at, obstacle) in obstacles.into_iter().enumerate() {
         let server = server();
         obstacle(&server);
-        assert_eq!(due(&server, BASE), None, "obstacle {at}");
+        kafka::reconcile(&handle(&server), BASE).await.unwrap();
+        let proposed = server.member.proposed.lock().unwrap();
+        assert!(proposed.is_empty(), "obstacle {at}");
     }
+}
+
+#[tokio::test]
+async fn task_is_dropped_with_its_term_and_cannot_commit_in_the_next() {
+    let server = server();
+    let (started, mut tenures) = tokio::sync::mpsc::unbounded_channel();
+    tokio::spawn(Tenure::each(handle(&server), move |tenure| {
+        let (alive, dropped) = tokio::sync::oneshot::channel::<()>();
+        started.send((tenure, dropped)).unwrap();
+        async move {
+            std::future::pending::<()>().await;
+            drop(alive);
+        }
+    }));
+    let (first, dropped) = tenures.recv().await.unwrap();
+    server.publish(|status| (status.term, status.applied.term) = (Term(8), Term(8)));
+    dropped.await.unwrap_err();
+    let (second, _) = tenures.recv().await.unwrap();
+    first.commit(Command::Noop(Noop)).await.unwrap_err();
+    assert!(server.member.proposed.lock().unwrap().is_empty());
+    second.commit(Command::Noop(Noop)).await.unwrap();
 }
 
 #[tokio::test]
@@ -269,7 +292,7 @@ async fn kafka_log_advances_on_an_idle_controller() {
     reconciled(&server).await;
     let end_offset = || server.member.view().image.kafka_offset();
     let before = end_offset();
-    let writer = tokio::spawn(noop_writer::run_for_kafka(handle(&server)));
+    let writer = tokio::spawn(Tenure::each(handle(&server), noop_writer::run_for_kafka));
     while end_offset() == before {
         assert!(!writer.is_finished());
         tokio::time::sleep(std::time::Duration::from_millis(10)).await;

@@ -10,7 +10,7 @@ use dmq_metadata::{
     AlterConfigs, BrokerId, Command, ConfigAction, ConfigEdit, ConfigResource, FeatureLevel, Scope,
     SetQuarantine,
 };
-use dmq_runtime::controller::balancer;
+use dmq_runtime::controller::{Tenure, balancer};
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -214,7 +214,7 @@ async fn balancer_restores_the_preferred_leader_right_after_a_release() {
     )
     .await;
     set_automatically(&server, Stage::Probation);
-    let mut task = Box::pin(balancer::run(server.rest.app.handle.clone()));
+    let mut task = Box::pin(Tenure::each(server.rest.app.handle.clone(), balancer::run));
     // The first poll starts the balancer's timer, so that it has ticked when the second times out.
     for millis in [0, 1_100] {
         timeout(Duration::from_millis(millis), &mut task)

@@ -1,7 +1,7 @@
 //! Tests how the controller registers members, and how the API reports them.
 
 use dmq_metadata::{Command, DirectoryId, FeatureLevel, MemberId};
-use dmq_raft::{Configuration, Role};
+use dmq_raft::Configuration;
 use dmq_replica::ReportRow;
 use dmq_runtime::controller::registration;
 use dmq_runtime::handle::Member as _;
@@ -94,11 +94,9 @@ async fn voter_without_an_address_is_counted_in_metrics() {
 }
 
 #[tokio::test]
-async fn registration_requires_leadership_and_feature_level_5() {
+async fn registration_requires_feature_level_5() {
     let server = TestServer::new();
-    server.publish(|status| (status.rows, status.role) = (vec![row(1, 5)], Role::Follower));
-    assert_eq!(register(&server), []);
-    server.publish(|status| status.role = Role::Leader);
+    server.publish(|status| status.rows = vec![row(1, 5)]);
     server.member.reset_to_level(FeatureLevel(4));
     assert_eq!(register(&server), []);
     server.member.reset_to_level(FeatureLevel(5));

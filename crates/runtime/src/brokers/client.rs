@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use dmq_controller::elections::SHORT_WAIT;
 use dmq_kafka::client::log_dirs::{self, Version};
 use dmq_kafka::client::log_ends::Inquiry;
 use dmq_kafka::client::{ClientError, IdentityCheck, Opening, RESPONSE_BYTES_MAX, Step, discovery};
-use dmq_metadata::longest_log::SHORT_WAIT;
 use dmq_metadata::{Broker, BrokerId, ClusterId, Listener};
 use dmq_settings::table::{KAFKA_BROKERS_LISTENER, KAFKA_BROKERS_SECURITY_PROTOCOL};
 use futures::stream::{FuturesUnordered, StreamExt as _};

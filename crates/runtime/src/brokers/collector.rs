@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use dmq_controller::backoff::Failures;
 use dmq_metadata::{Broker, BrokerId, Image, PartitionKey};
 use futures::future::join_all;
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinHandle;
 
-use super::backoff::Failures;
 use super::source::{Connection, Question, Source};
 use super::{Report, Snapshot, uptime};
 

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use dmq_controller::elections::{BrokerConnection, Found, Questions};
 use dmq_kafka::client::advice::grant_on_topics;
 use dmq_kafka::client::discovery;
 use dmq_kafka::client::log_ends::Inquiry;
 use dmq_metadata::kafka::AclOperation;
-use dmq_metadata::longest_log::{LogEnd, Questions};
 use dmq_metadata::{Broker, BrokerEpoch, BrokerId, ClusterId, Image, PartitionKey, TopicId};
 use futures::future::join_all;
 
@@ -20,16 +20,7 @@ const BATCH_PARTITIONS: usize = 1_000;
 
 type Errors = BTreeMap<BrokerId, (BrokerEpoch, String)>;
 
-#[derive(Default)]
-pub(crate) struct Found {
-    pub(crate) ends: Vec<(BrokerId, PartitionKey, LogEnd)>,
-    pub(crate) denied: BTreeSet<TopicId>,
-    /// The brokers for which a request failed or was denied.
-    pub(super) failed: BTreeSet<BrokerId>,
-}
-
 pub(crate) struct LogEndClient {
-    pub(crate) election_wait: Duration,
     pub(crate) interval: Duration,
     pub(super) client: Client,
     errors: Mutex<Errors>,
@@ -38,7 +29,6 @@ pub(crate) struct LogEndClient {
 impl LogEndClient {
     pub(super) fn new(config: &BrokersConfig, cluster: ClusterId) -> Self {
         Self {
-            election_wait: config.election_wait,
             interval: config.interval,
             client: Client::new(config, cluster),
             errors: Mutex::default(),
@@ -53,6 +43,14 @@ impl LogEndClient {
     pub(crate) fn has_listener(&self, image: &Image) -> bool {
         let has_certificate = self.client.config.tls.is_some();
         !self.is_automatic() || discovery::any_listener(image, has_certificate).is_some()
+    }
+
+    pub(crate) fn connection(&self, image: &Image) -> BrokerConnection {
+        BrokerConnection {
+            is_automatic: self.is_automatic(),
+            has_listener: self.has_listener(image),
+            election_wait: self.client.config.election_wait,
+        }
     }
 
     /// Asks all brokers at once, and returns what they have reported within `wait`.

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use dmq_api::rest::progress::CopyProgress;
-pub use dmq_controller::health::Shortfall;
 use dmq_metadata::{BrokerId, Image, Partition, PartitionKey};
 
 use self::shortfall::Writes;

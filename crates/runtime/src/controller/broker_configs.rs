@@ -15,8 +15,9 @@ use dmq_metadata::{
 use dmq_replica::{AlarmKind, DriverInput};
 use dmq_settings::table::KAFKA_BROKER_THREAD_POOLS;
 
+use super::Tenure;
 use crate::config::KafkaConfig;
-use crate::handle::{CommandRequest, Handle};
+use crate::handle::{Handle, HandleError};
 use crate::queue::Sender;
 
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -76,7 +77,7 @@ pub async fn run(handle: Handle, config: KafkaConfig, driver: Sender<DriverInput
             && let Err(error) = store_replication_factor(&handle, factor).await
         {
             tracing::warn!(
-                error,
+                %error,
                 "failed to set {DEFAULT_REPLICATION_FACTOR}; retrying"
             );
             tokio::time::sleep(RETRY_DELAY).await;
@@ -86,15 +87,15 @@ pub async fn run(handle: Handle, config: KafkaConfig, driver: Sender<DriverInput
 }
 
 /// Sets the cluster's default replication factor if this node leads and the cluster has none.
-pub async fn store_replication_factor(handle: &Handle, factor: u32) -> Result<(), String> {
+pub async fn store_replication_factor(handle: &Handle, factor: u32) -> Result<(), HandleError> {
     let scope = Scope::Broker(None);
     let is_missing = |image: &Image| {
         let mut names = image.configs_in(&scope).map(|row| &row.name);
         image.serves_kafka() && !names.any(|name| name == DEFAULT_REPLICATION_FACTOR)
     };
-    if !handle.status().is_caught_up_leader() || !is_missing(&handle.view().image) {
+    let Some(tenure) = Tenure::current(handle).filter(|_| is_missing(&handle.view().image)) else {
         return Ok(());
-    }
+    };
     let command = Command::AlterConfigs(AlterConfigs {
         resource: ConfigResource::Scope(scope),
         edits: vec![ConfigEdit {
@@ -103,9 +104,7 @@ pub async fn store_replication_factor(handle: &Handle, factor: u32) -> Result<()
             value: factor.to_string(),
         }],
     });
-    let write = handle.propose(CommandRequest::own(command)).await;
-    let outcome = write.map_err(|error| error.to_string())?.outcome;
-    outcome.map_err(|rejection| rejection.message)?;
+    tenure.commit(command).await?;
     tracing::info!(factor, "set the cluster's {DEFAULT_REPLICATION_FACTOR}");
     Ok(())
 }

@@ -9,11 +9,12 @@ use dmq_metadata::kafka::Voter;
 use dmq_metadata::{
     Command, EnableKafka, FeatureLevel, Image, MemberId, Rejection, SetKafkaVoters,
 };
-use dmq_replica::{AlarmKind, DriverInput, HeldBroker};
+use dmq_replica::{AlarmKind, DriverInput, HeldBroker, RequestError};
 use dmq_settings::table::KAFKA_NODE_ID_BASE;
 
+use super::Tenure;
 use crate::config::KafkaConfig;
-use crate::handle::{CommandRequest, Handle};
+use crate::handle::{CommandRequest, Handle, HandleError};
 use crate::queue::Sender;
 use crate::status::{PublishedStatus, has_confirmed};
 
@@ -51,8 +52,11 @@ pub async fn run(handle: Handle, config: Option<KafkaConfig>, driver: Sender<Dri
 /// # Errors
 /// Fails if the state machine rejects the command.
 pub async fn reconcile(handle: &Handle, id_base: Option<i32>) -> Result<Duration, Rejection> {
-    let (status, view) = (handle.status(), handle.view());
-    let Some(command) = due(&status, &view.image, id_base) else {
+    let Some(tenure) = Tenure::current(handle) else {
+        return Ok(INTERVAL);
+    };
+    let view = handle.view();
+    let Some(command) = due(&handle.status(), &view.image, id_base) else {
         return Ok(INTERVAL);
     };
     // The default contradicts nothing, because an import does not require the setting.
@@ -63,9 +67,9 @@ pub async fn reconcile(handle: &Handle, id_base: Option<i32>) -> Result<Duration
     handle.preview(&view.image, CommandRequest::own(command.clone()))?;
     drop(view);
     let name = command.name();
-    match handle.propose(CommandRequest::own(command)).await {
-        Ok(write) => {
-            write.outcome?;
+    match tenure.commit(command).await {
+        Err(HandleError::Refused(RequestError::Rejected(rejection))) => Err(rejection),
+        Ok(()) => {
             tracing::info!(command = name, "updated the Kafka voters");
             Ok(INTERVAL)
         }
@@ -79,7 +83,7 @@ pub async fn reconcile(handle: &Handle, id_base: Option<i32>) -> Result<Duration
 /// Returns the command that enables Kafka, or that brings the stored voters in line with the
 /// members.
 pub fn due(status: &PublishedStatus, image: &Image, id_base: Option<i32>) -> Option<Command> {
-    if !status.is_caught_up_leader() || image.feature_level() < LEVEL {
+    if image.feature_level() < LEVEL {
         return None;
     }
     let stored = image.kafka_voters();

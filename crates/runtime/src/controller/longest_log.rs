@@ -1,36 +1,28 @@
-//! Runs the unclean elections that compare the replicas' logs. [`longest_log`] has the rules.
+//! Runs the rounds of [`Elections`], and compares logs for the unclean elections that clients request.
 
-use std::mem;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use dmq_metadata::longest_log::{self, Elector, LogEnds, Questions, SHORT_WAIT};
-use dmq_metadata::{
-    Batch, Command, Election, FeatureLevel, Image, OPERATIONS_MAX, Partition, PartitionKey,
-    SetLogComparison, UpdateLeader,
-};
+use dmq_controller::elections::{BACKOFF, Elections, LogEnds, Probe, Questions, SHORT_WAIT};
+use dmq_metadata::{Command, Election, Image, Partition, PartitionKey, UpdateLeader, longest_log};
 use tokio::time::sleep;
 
-use crate::brokers::{BrokerClient, ElectionRetries, LogEndClient, TIMEOUT, blocking, uptime};
-use crate::handle::{CommandRequest, Handle, HandleError};
-
-const INTERVAL: Duration = Duration::from_millis(200);
-/// Each offline partition adds this to the interval, which bounds the share of a core that it takes.
-const INTERVAL_PER_PARTITION: Duration = Duration::from_micros(10);
-/// The backoff before brokers are asked again.
-const BACKOFF: Duration = Duration::from_millis(500);
+use super::{Moment, Tenure};
+use crate::brokers::{BrokerClient, LogEndClient, TIMEOUT, blocking};
+use crate::handle::{Handle, HandleError};
 
 /// Runs forever, on every node.
-pub async fn run(handle: Handle, brokers: BrokerClient) {
+pub(super) async fn run(handle: Handle, brokers: BrokerClient) {
     let client = brokers.log_ends.as_deref();
-    let elections = async {
-        let mut elector = Elector::default();
+    let rounds = async {
+        let mut elections = Elections::default();
         loop {
-            if let Err(error) = Box::pin(lead(&handle, client, &mut elector)).await {
+            let finished = Box::pin(round(&handle, client, elections)).await;
+            elections = finished.unwrap_or_else(|error| {
                 tracing::warn!(error, "failed to run unclean leader elections; retrying");
-            }
-            elector = stand_by(&handle, client, elector).await.unwrap_or_default();
-            sleep(interval(&handle)).await;
+                Elections::default()
+            });
+            let interval = elections.interval(&handle.view().image);
+            sleep(interval).await;
         }
     };
     let probes = async {
@@ -41,129 +33,63 @@ pub async fn run(handle: Handle, brokers: BrokerClient) {
             }
         }
     };
-    tokio::join!(elections, probes);
+    tokio::join!(rounds, probes);
 }
 
-fn interval(handle: &Handle) -> Duration {
-    let offline = handle.view().image.counts().offline_partitions;
-    INTERVAL + INTERVAL_PER_PARTITION * u32::try_from(offline).unwrap_or(u32::MAX)
-}
-
-/// Collects what a new controller could no longer learn once a partition's leader is down. Returns
-/// `None` if nothing is worth keeping.
-async fn stand_by(
-    handle: &Handle,
-    client: Option<&LogEndClient>,
-    mut elector: Elector,
-) -> Option<Elector> {
-    let asked = handle.view();
-    let client = client.filter(|_| asked.image.compares_logs())?;
-    let view = Arc::clone(&asked);
-    let observe = move || (elector.stand_by(&view.image, uptime()), elector);
-    let (questions, mut elector) = blocking(observe).await.ok()?;
-    // A node that is behind may have addresses that no longer belong to the brokers.
-    if questions.is_empty() || !handle.status().ready {
-        return Some(elector);
-    }
-    let found = client.ask(&asked.image, questions, SHORT_WAIT).await;
-    let record = move || {
-        for (broker, key, end) in found.ends {
-            elector.record(&asked.image, broker, key, end);
-        }
-        elector
-    };
-    blocking(record).await.ok()
-}
-
-/// Returns when this node may no longer elect.
-async fn lead(
-    handle: &Handle,
-    client: Option<&LogEndClient>,
-    elector: &mut Elector,
-) -> Result<(), String> {
-    let term = handle.status().term;
-    let mut retries = ElectionRetries::default();
-    loop {
-        let (status, view) = (handle.status(), handle.view());
-        let is_supported =
-            view.image.serves_kafka() && view.image.feature_level() >= FeatureLevel::LONGEST_LOG;
-        if !is_supported || !status.is_caught_up_leader() || status.term != term {
-            return Ok(());
-        }
-        let client = client.filter(|it| it.has_listener(&view.image));
-        let enabled = client.is_some();
-        let is_stored = view.image.compares_logs() == enabled;
-        drop(view);
-        // Enabling cannot wait for the end of a hold, which is when the brokers return.
-        if !is_stored && (enabled || !status.is_leadership_frozen) {
-            commit(
-                handle,
-                Command::SetLogComparison(SetLogComparison { enabled }),
-            )
-            .await?;
-        }
-        let Some(client) = client.filter(|_| !status.is_leadership_frozen) else {
-            return Ok(());
-        };
-        elector.starting = status.starting_brokers.iter().copied().collect();
-        *elector = round(handle, client, mem::take(elector), &mut retries, uptime()).await?;
-        sleep(interval(handle)).await;
-    }
-}
-
-/// `now` is the start of the round, so a wait ends only after a last request.
+/// Fails only if a decision panics.
 async fn round(
     handle: &Handle,
-    client: &LogEndClient,
-    mut elector: Elector,
-    retries: &mut ElectionRetries,
-    now: Duration,
-) -> Result<Elector, String> {
-    let asked = handle.view();
-    let view = Arc::clone(&asked);
-    let observe = move || (elector.observe(&view.image, now), elector);
-    let (mut questions, mut elector) = blocking(observe).await?;
-    if client.is_automatic() {
-        retries.start(&asked.image, &mut questions, uptime());
-    }
-    let expected: usize = questions.values().map(Vec::len).sum();
-    let found = client.ask(&asked.image, questions, TIMEOUT).await;
-    elector.unreachable = retries.finish(&found, uptime());
-    let is_incomplete = found.ends.len() < expected;
-    let (view, timeout) = (handle.view(), client.election_wait);
-    let decide = move || {
-        elector.denied = found.denied;
-        for (broker, key, end) in found.ends {
-            elector.record(&asked.image, broker, key, end);
-        }
-        (elector.due(&view.image, now, timeout), elector)
+    client: Option<&LogEndClient>,
+    mut elections: Elections,
+) -> Result<Elections, String> {
+    let asked = Moment::of(handle);
+    let connection = client.map(|it| it.connection(&asked.view.image));
+    let start = move || {
+        (
+            elections.start_round(asked.local(), connection),
+            elections,
+            asked,
+        )
     };
-    let (due, elector) = blocking(decide).await?;
-    for batch in due.chunks(OPERATIONS_MAX) {
-        let operations = batch.to_vec();
-        // The waits are kept, so that these elections are still due in the next round.
-        if let Err(error) = commit(handle, Command::Batch(Batch { operations })).await {
-            tracing::warn!(error, "failed to elect the longest logs; retrying");
-            break;
+    let (probe, mut elections, asked) = blocking(start).await?;
+    let tenure = Tenure::at(handle, &asked.status);
+    let (questions, wait) = match probe {
+        Probe::Configure(command) => {
+            commit(tenure, vec![command]).await;
+            return Ok(elections);
         }
-    }
-    if is_incomplete {
-        sleep(BACKOFF).await;
-    }
-    Ok(elector)
+        Probe::Elect(questions) => (questions, TIMEOUT),
+        Probe::StandBy(questions) => (questions, SHORT_WAIT),
+    };
+    let Some(client) = client else {
+        return Ok(elections);
+    };
+    let found = client.ask(&asked.view.image, questions, wait).await;
+    let latest = Moment::of(handle);
+    let finish = move || {
+        (
+            elections.finish_round(asked.local(), found, latest.local()),
+            elections,
+        )
+    };
+    let (due, elections) = blocking(finish).await?;
+    commit(tenure, due).await;
+    Ok(elections)
 }
 
-pub(super) async fn commit(handle: &Handle, command: Command) -> Result<(), String> {
-    let write = handle.propose(CommandRequest::own(command)).await;
-    let outcome = write.map_err(|error| error.to_string())?.outcome;
-    outcome.map(drop).map_err(|rejection| rejection.message)
+async fn commit(tenure: Option<Tenure>, commands: Vec<Command>) {
+    if let Some(tenure) = tenure
+        && let Err(error) = tenure.commit_all(commands).await
+    {
+        tracing::warn!(%error, "failed to run unclean leader elections; retrying");
+    }
 }
 
 /// Asks each broker about one replica, so that a missing right is reported before an outage.
 async fn probe(handle: &Handle, client: &LogEndClient) {
-    let (view, is_leader) = (handle.view(), handle.status().is_leader());
+    let view = handle.view();
     let mut questions = Questions::new();
-    if is_leader && client.has_listener(&view.image) {
+    if Tenure::current(handle).is_some() && client.has_listener(&view.image) {
         questions.extend(view.image.brokers().filter_map(|broker| {
             let key = view.image.first_partition_on(broker.id)?;
             (broker.is_active() && broker.kafka.is_some()).then(|| (broker.id, vec![key]))

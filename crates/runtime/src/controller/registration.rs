@@ -7,20 +7,21 @@ use dmq_metadata::{
     Command, ControllerRegistration, FeatureLevel, Image, MemberId, RegisterController,
 };
 
-use crate::handle::{CommandRequest, Handle};
+use super::Tenure;
 use crate::status::{PublishedStatus, has_confirmed};
 
 /// Delay before retrying a failed registration.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Keeps the registrations up to date until the member shuts down.
-pub async fn run(handle: Handle) {
+/// Keeps the registrations up to date.
+pub async fn run(tenure: Tenure) {
+    let handle = &tenure.handle;
     let mut statuses = handle.watch_status();
+    statuses.mark_changed();
     while statuses.changed().await.is_ok() {
         for register in due(&handle.status(), &handle.view().image) {
             let node = register.node_id.0;
-            let request = CommandRequest::own(Command::RegisterController(register));
-            if let Err(error) = handle.propose(request).await {
+            if let Err(error) = tenure.commit(Command::RegisterController(register)).await {
                 tracing::info!(node, %error, "failed to register a member; retrying");
                 tokio::time::sleep(RETRY_DELAY).await;
                 break;
@@ -48,8 +49,7 @@ pub fn known(
 /// whose disk was replaced is briefly two members; the observer is listed last, so its registration
 /// wins.
 pub fn due(status: &PublishedStatus, image: &Image) -> Vec<RegisterController> {
-    if !status.is_leader() || status.stopping || image.feature_level() < FeatureLevel::REGISTRATION
-    {
+    if image.feature_level() < FeatureLevel::REGISTRATION {
         return Vec::new();
     }
     let mut wanted: BTreeMap<_, _> = image.controllers().map(|node| (node, None)).collect();

@@ -1,48 +1,21 @@
-//! When an automatic connection that fails is retried, and when elections stop waiting for it.
-//! A time is a `Duration` since an origin that the caller chooses.
+//! When elections stop waiting for a broker that an automatic connection does not reach.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use dmq_metadata::longest_log::Questions;
 use dmq_metadata::{BrokerEpoch, BrokerId, Image, PartitionKey};
 
-use super::log_ends::Found;
+use super::{Found, Questions};
+use crate::backoff::Failures;
 
-/// The backoff is the time for which requests have been failing, divided by this.
-const BACKOFF_DIVISOR: u32 = 4;
-const BACKOFF_MAX: Duration = Duration::from_mins(1);
 /// A broker opens its port only after it is unfenced, so its first failures prove nothing.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(8);
 
-/// Requests that have failed in a row.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Failures {
-    first_sent_at: Duration,
-    last_failed_at: Duration,
-}
-
-impl Failures {
-    pub(super) fn after(earlier: Option<Self>, sent_at: Duration, now: Duration) -> Self {
-        Self {
-            first_sent_at: earlier.map_or(sent_at, |it| it.first_sent_at),
-            last_failed_at: now,
-        }
-    }
-
-    pub(super) fn is_retry_due(self, now: Duration) -> bool {
-        now >= self.last_failed_at + (self.span() / BACKOFF_DIVISOR).min(BACKOFF_MAX)
-    }
-
-    fn span(self) -> Duration {
-        self.last_failed_at.saturating_sub(self.first_sent_at)
-    }
-}
-
 /// The online brokers that fail to report the log ends of offline partitions.
-#[derive(Default)]
-pub(crate) struct ElectionRetries(BTreeMap<BrokerId, Asked>);
+#[derive(Debug, Default)]
+pub(super) struct ElectionRetries(BTreeMap<BrokerId, Asked>);
 
+#[derive(Debug)]
 struct Asked {
     epoch: BrokerEpoch,
     partitions: BTreeSet<PartitionKey>,
@@ -54,7 +27,7 @@ struct Asked {
 impl ElectionRetries {
     /// Starts a round, and removes the questions for the brokers that are in their backoff. A restart
     /// or an additional partition starts over, because the cause of the failures may not apply to it.
-    pub(crate) fn start(&mut self, image: &Image, questions: &mut Questions, now: Duration) {
+    pub(super) fn start(&mut self, image: &Image, questions: &mut Questions, now: Duration) {
         let before = std::mem::take(&mut self.0);
         let is_offline = |key: &PartitionKey| {
             image
@@ -88,7 +61,7 @@ impl ElectionRetries {
     }
 
     /// Ends the round, and returns the brokers that are no longer worth waiting for.
-    pub(crate) fn finish(&mut self, found: &Found, now: Duration) -> BTreeSet<BrokerId> {
+    pub(super) fn finish(&mut self, found: &Found, now: Duration) -> BTreeSet<BrokerId> {
         // A broker with many partitions can time out, and still make progress in every round.
         let responsive: BTreeSet<BrokerId> = found.ends.iter().map(|(id, ..)| *id).collect();
         let mut unreachable = BTreeSet::new();
@@ -113,12 +86,17 @@ impl ElectionRetries {
 
 #[cfg(test)]
 mod tests {
+    use dmq_metadata::PartitionId;
+    use dmq_metadata::fixtures::{Cluster, assigned, serving, topic_id};
     use dmq_metadata::longest_log::LogEnd;
 
     use super::*;
-    use crate::brokers::fixture::{Cluster, key};
 
     const BROKER: BrokerId = BrokerId(2);
+
+    fn key(partition: u32) -> PartitionKey {
+        (topic_id("t"), PartitionId(partition))
+    }
 
     /// A broker that is asked about offline partitions, and fails.
     struct Rounds {
@@ -131,7 +109,8 @@ mod tests {
 
     impl Rounds {
         fn new() -> Self {
-            let mut cluster = Cluster::new();
+            let mut cluster = serving(2);
+            cluster.expect(assigned("t", &[&[1], &[1]]));
             cluster.fence(1);
             Self {
                 cluster,
@@ -187,7 +166,7 @@ mod tests {
             |it| it.keys.push(key(1)),
             |it| {
                 it.cluster.fence(BROKER.0);
-                it.cluster.register(BROKER.0);
+                crate::fixtures::restart(&mut it.cluster, BROKER.0);
             },
         ];
         for change in changes {

@@ -3,17 +3,21 @@
 use std::time::Duration;
 
 use dmq_ids::Rng;
-use uuid::Uuid;
-
-use super::fixtures::{Cluster, assigned, elect, reassign, set};
-use crate::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
-use crate::kafka::tests::{kafka_broker, serving_at};
-use crate::longest_log::{Elector, LogEnd, Questions};
-use crate::{
+use dmq_metadata::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
+use dmq_metadata::fixtures::{Cluster, assigned, by_name, kafka_broker, reassign, serving_at, set};
+use dmq_metadata::longest_log::LogEnd;
+use dmq_metadata::{
     AssignDirectories, Batch, BrokerId, BrokerIncarnation, Command, DirectoryAssignment,
     DirectoryId, Election, Envelope, FeatureLevel, LeaderEpoch, LogTime, MIN_INSYNC_REPLICAS,
-    PartitionId, RegisterBroker, SetLogComparison, SetQuarantine, audit, balance,
+    PartitionId, RejectionCode, SetLogComparison, SetQuarantine, UpdateLeader, audit, balance,
 };
+use uuid::Uuid;
+
+use super::Questions;
+use super::elector::Elector;
+use crate::fixtures::restart;
+
+mod rounds;
 
 const TIMEOUT: u64 = 300;
 const UNCLEAN: &str = "unclean.leader.election.enable";
@@ -35,6 +39,22 @@ fn end(epoch: u32, offset: u64) -> LogEnd {
 
 fn compare(enabled: bool) -> Command {
     Command::SetLogComparison(SetLogComparison { enabled })
+}
+
+fn elect(topic: &str, partition: u32, election: Election) -> Command {
+    Command::UpdateLeader(UpdateLeader {
+        topic: by_name(topic),
+        partition_id: PartitionId(partition),
+        election,
+        leader_epoch: None,
+        partition_epoch: None,
+    })
+}
+
+/// Returns the code and the field of a command's rejection.
+fn rejection(cluster: &mut Cluster, command: Command) -> (RejectionCode, String) {
+    let rejection = cluster.run(command).unwrap_err();
+    (rejection.code, rejection.field.unwrap())
 }
 
 impl Scene {
@@ -73,11 +93,7 @@ impl Scene {
     }
 
     fn register(&mut self, id: u32) {
-        let run = Uuid::from_u64_pair(1, self.cluster.image.index().0);
-        self.run(Command::RegisterBroker(RegisterBroker {
-            incarnation: Some(BrokerIncarnation(run)),
-            ..kafka_broker(id)
-        }));
+        restart(&mut self.cluster, id);
     }
 
     /// All brokers crash and register again, but only some finish their log recovery.
@@ -453,12 +469,16 @@ fn election_without_a_current_choice_is_rejected() {
     let choice = scene.elector.ends.choose(&scene.cluster.image, &partition);
     let stale = elect("t", 0, Election::LongestLog(choice.unwrap()));
     let mut old = Scene::at(FeatureLevel::STORED_HOLDS).cluster;
-    old.expect_rejection(stale.clone(), UnsupportedVersion, "command");
+    assert_eq!(
+        rejection(&mut old, stale.clone()),
+        (UnsupportedVersion, "command".into())
+    );
     scene.crash(&[1, 2, 3]);
     for command in [stale, elect("t", 0, Election::Unclean)] {
-        scene
-            .cluster
-            .expect_rejection(command, EligibleLeadersNotAvailable, "type");
+        assert_eq!(
+            rejection(&mut scene.cluster, command),
+            (EligibleLeadersNotAvailable, "type".into())
+        );
     }
 }
 

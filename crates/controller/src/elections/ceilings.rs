@@ -9,11 +9,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{LogEnd, Questions};
-use crate::broker::Broker;
-use crate::ids::BrokerId;
-use crate::image::Image;
-use crate::partition::{Partition, PartitionKey};
+use dmq_metadata::longest_log::{LogEnd, applies};
+use dmq_metadata::{Broker, BrokerId, Image, Partition, PartitionKey};
+
+use super::Questions;
 
 /// Lets the new leaders take over, and a broker that is shutting down stop fetching.
 const FIRST_DELAY: Duration = Duration::from_secs(2);
@@ -59,7 +58,7 @@ impl Ceilings {
             for row in image.partitions_on(broker.id, None) {
                 if let Some(leader) = row.leader
                     && !absence.ends.contains_key(&row.key())
-                    && super::applies(image, row)
+                    && applies(image, row)
                 {
                     questions.entry(leader).or_default().push(row.key());
                 }

@@ -20,7 +20,7 @@ const BROKERS_MAX: usize = 1_000;
 
 /// How the leader classified a fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum FetchState {
+pub enum FetchState {
     CaughtUp,
     Behind,
     /// Sent to a snapshot. It does not fetch again until it has loaded that.
@@ -33,21 +33,21 @@ pub(super) enum FetchState {
 
 /// A broker's last fetch.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct LastFetch {
-    pub(super) directory: DirectoryId,
-    pub(super) offset: u64,
-    pub(super) state: FetchState,
-    pub(super) at: Instant,
+pub struct LastFetch {
+    pub directory: DirectoryId,
+    pub offset: u64,
+    pub state: FetchState,
+    pub at: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Position {
-    pub(super) last: LastFetch,
-    pub(super) caught_up_at: Option<Instant>,
+pub struct Position {
+    pub last: LastFetch,
+    pub caught_up_at: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Positions {
+pub struct Positions {
     /// The term in which the fetches were classified.
     term: Term,
     brokers: BTreeMap<u32, Position>,
@@ -58,11 +58,11 @@ pub(super) struct Positions {
     /// When this node was last seen not to be the active controller, or when the listener started.
     cleared_at: Option<Instant>,
     /// The held processes that the driver knows of.
-    pub(super) reported: Vec<HeldBroker>,
+    pub reported: Vec<HeldBroker>,
 }
 
 impl LastFetch {
-    pub(super) fn is_served(&self) -> bool {
+    pub fn is_served(&self) -> bool {
         !matches!(self.state, FetchState::Lost | FetchState::Foreign)
     }
 
@@ -81,7 +81,7 @@ impl Positions {
     /// Forgets what an earlier term found, and returns whether `term` is the latest. A deposed
     /// leader takes the brokers that follow its successor for foreign ones. It cannot store that,
     /// and must not do so after it is elected again.
-    pub(super) fn enter(&mut self, term: Term, now: Instant) -> bool {
+    pub fn enter(&mut self, term: Term, now: Instant) -> bool {
         if term > self.term {
             self.clear(now);
             self.term = term;
@@ -91,7 +91,7 @@ impl Positions {
 
     /// `registered` has the log directories of the broker's registration, if it has one. Returns
     /// whether the state of the process has changed.
-    pub(super) fn record(
+    pub fn record(
         &mut self,
         broker: u32,
         last: LastFetch,
@@ -123,22 +123,22 @@ impl Positions {
     }
 
     /// Records a held process that must not pause the cluster, and returns whether it is new.
-    pub(super) fn record_duplicate(&mut self, broker: u32, last: LastFetch) -> bool {
+    pub fn record_duplicate(&mut self, broker: u32, last: LastFetch) -> bool {
         self.duplicates.insert(broker, last).is_none()
     }
 
-    pub(super) fn record_heartbeat(&mut self, broker: u32, now: Instant) {
+    pub fn record_heartbeat(&mut self, broker: u32, now: Instant) {
         self.heartbeats.insert(broker, now);
     }
 
     /// A broker that has sent this leader no heartbeat counts from the start of the leadership.
-    pub(super) fn heartbeat_age(&self, broker: u32, now: Instant) -> Duration {
+    pub fn heartbeat_age(&self, broker: u32, now: Instant) -> Duration {
         let last = self.heartbeats.get(&broker).copied().or(self.cleared_at);
         last.map_or(Duration::ZERO, |at| now.duration_since(at))
     }
 
     /// Returns the end of the broker's log, unless it is unknown or the broker is held.
-    pub(super) fn served_offset(&self, broker: u32) -> Option<u64> {
+    pub fn served_offset(&self, broker: u32) -> Option<u64> {
         let last = self.brokers.get(&broker)?.last;
         last.is_served().then_some(last.offset)
     }
@@ -167,7 +167,7 @@ impl Positions {
     }
 
     /// Returns the held processes in order of ID. A held broker hides its duplicate.
-    pub(super) fn held(
+    pub fn held(
         &self,
         is_lost: impl Fn(u64) -> bool,
         has_replicas: impl Fn(BrokerId) -> bool,
@@ -191,7 +191,7 @@ impl Positions {
     }
 
     /// Returns the holds to store: the `stored` ones, as revised by the fetches from this leader.
-    pub(super) fn revise(
+    pub fn revise(
         &self,
         stored: &[Hold],
         is_lost: impl Fn(u64) -> bool,
@@ -239,7 +239,7 @@ impl Positions {
     }
 
     /// Whether the log was found to be from another history, and has not changed since.
-    pub(super) fn is_foreign(&self, broker: u32, directory: DirectoryId, offset: u64) -> bool {
+    pub fn is_foreign(&self, broker: u32, directory: DirectoryId, offset: u64) -> bool {
         let own = self.brokers.get(&broker).map(|position| &position.last);
         let mut all = own.into_iter().chain(self.duplicates.get(&broker));
         all.any(|last| {
@@ -248,13 +248,13 @@ impl Positions {
         })
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &Position)> {
+    pub fn iter(&self) -> impl Iterator<Item = (u32, &Position)> {
         self.brokers.iter().map(|(id, position)| (*id, position))
     }
 
     /// Forgets the brokers that stopped fetching long ago, unless they still send heartbeats, must
     /// not be served or must be told from a duplicate.
-    pub(super) fn expire(&mut self, is_lost: impl Fn(u64) -> bool, now: Instant) {
+    pub fn expire(&mut self, is_lost: impl Fn(u64) -> bool, now: Instant) {
         let is_recent = |at: &Instant| now.duration_since(*at) < LISTED_FOR;
         self.duplicates.retain(|_, last| is_recent(&last.at));
         self.brokers.retain(|id, Position { last, .. }| {
@@ -266,7 +266,7 @@ impl Positions {
         });
     }
 
-    pub(super) fn clear(&mut self, now: Instant) {
+    pub fn clear(&mut self, now: Instant) {
         *self = Self {
             term: self.term,
             cleared_at: Some(now),

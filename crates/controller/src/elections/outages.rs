@@ -6,8 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::image::Image;
-use crate::partition::{Partition, PartitionKey};
+use dmq_metadata::{Image, Partition, PartitionKey};
 
 #[derive(Debug, Default)]
 pub(super) struct Outages {

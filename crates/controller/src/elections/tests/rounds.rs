@@ -1,0 +1,79 @@
+//! When a node elects, and what it keeps from one round and term to the next.
+
+use std::time::Duration;
+
+use dmq_raft::Role;
+
+use super::{Scene, TIMEOUT, compare, end};
+use crate::elections::{BrokerConnection, Elections, Found, Probe};
+use crate::fixtures::Node;
+
+const CONNECTION: BrokerConnection = BrokerConnection {
+    is_automatic: false,
+    has_listener: true,
+    election_wait: Duration::from_secs(TIMEOUT),
+};
+
+/// Returns a controller after a power cut, from which only the given brokers have returned.
+fn after_outage(recovered: &[u32]) -> Node {
+    let mut scene = Scene::new();
+    scene.crash(recovered);
+    Node::controller(scene.cluster)
+}
+
+/// Runs a round in which each log ends at its broker's ID, and returns the leader.
+fn round(elections: &mut Elections, node: &mut Node, second: u64) -> Option<u32> {
+    node.now = Duration::from_secs(second);
+    let commands = match elections.start_round(node.local(), Some(CONNECTION)) {
+        Probe::Configure(command) => vec![command],
+        Probe::Elect(questions) | Probe::StandBy(questions) => {
+            let mut found = Found::default();
+            for (broker, keys) in questions {
+                found.ends.push((broker, keys[0], end(0, broker.0.into())));
+            }
+            elections.finish_round(node.local(), found, node.local())
+        }
+    };
+    node.commit_all(commands);
+    node.cluster.partition("t", 0).leader.map(|id| id.0)
+}
+
+#[test]
+fn only_the_active_controller_elects_and_not_during_a_hold() {
+    let obstacles: [fn(&mut Node); 4] = [
+        |node| node.status.role = Role::Follower,
+        |node| node.status.term.0 += 1,
+        |node| node.status.stopping = true,
+        |node| node.status.is_leadership_frozen = true,
+    ];
+    for obstacle in obstacles {
+        let mut node = after_outage(&[1, 2, 3]);
+        let mut elections = Elections::default();
+        let status = node.status.clone();
+        obstacle(&mut node);
+        assert_eq!(round(&mut elections, &mut node, 0), None);
+        node.status = status;
+        assert_eq!(round(&mut elections, &mut node, 1), Some(3));
+    }
+}
+
+#[test]
+fn wait_starts_over_in_a_new_term() {
+    let mut node = after_outage(&[1, 2]);
+    let mut elections = Elections::default();
+    assert_eq!(round(&mut elections, &mut node, 0), None);
+    node.win_election();
+    assert_eq!(round(&mut elections, &mut node, TIMEOUT), None);
+    assert_eq!(round(&mut elections, &mut node, 2 * TIMEOUT), Some(2));
+}
+
+#[test]
+fn comparison_is_enabled_during_a_hold_but_not_disabled() {
+    let mut node = after_outage(&[]);
+    node.status.is_leadership_frozen = true;
+    let probe = Elections::default().start_round(node.local(), None);
+    assert!(matches!(probe, Probe::StandBy(_)), "{probe:?}");
+    node.cluster.expect(compare(false));
+    round(&mut Elections::default(), &mut node, 0);
+    assert!(node.cluster.image.compares_logs());
+}

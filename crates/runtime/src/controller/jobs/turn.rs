@@ -1,0 +1,187 @@
+//! Exclusive use of the scheduler, and the writes that it covers.
+
+use dmq_api::rest::jobs::MoveEvent;
+use dmq_controller::LocalState;
+use dmq_controller::jobs::{Notice, Purpose, Scheduler, Writes, barrier, effect, rejected};
+use dmq_metadata::moves::JobId;
+use dmq_metadata::{Command, LogIndex, Principal, Term};
+use dmq_replica::RequestError;
+use tokio::sync::OwnedMutexGuard;
+
+use super::{JobRunner, POLL_INTERVAL};
+use crate::brokers::blocking;
+use crate::controller::Moment;
+use crate::handle::{CommandRequest, Handle, HandleError};
+use crate::ids::now;
+
+const EVENTS_MAX: usize = 100;
+
+#[derive(Default)]
+pub(super) struct TermScheduler {
+    /// `None` if this node does not lead.
+    term: Option<Term>,
+    scheduler: Scheduler,
+}
+
+pub(super) struct Turn<'a> {
+    runner: &'a JobRunner,
+    state: OwnedMutexGuard<TermScheduler>,
+}
+
+impl<'a> Turn<'a> {
+    pub(super) fn new(runner: &'a JobRunner, mut state: OwnedMutexGuard<TermScheduler>) -> Self {
+        let term = runner.led_term();
+        if state.term != term {
+            let scheduler = Scheduler::default();
+            *state = TermScheduler { term, scheduler };
+        }
+        Self { runner, state }
+    }
+
+    pub(super) fn term(&self) -> Option<Term> {
+        self.state.term
+    }
+
+    pub(super) fn scheduler(&mut self) -> &mut Scheduler {
+        &mut self.state.scheduler
+    }
+
+    /// Calls the scheduler with the current state, on a blocking thread.
+    pub(super) async fn decide<T: Send + 'static>(
+        self,
+        decide: impl FnOnce(&mut Scheduler, LocalState<'_>) -> T + Send + 'static,
+    ) -> Result<(Self, T), HandleError> {
+        let Self { runner, mut state } = self;
+        let moment = Moment::of(&runner.handle);
+        let decided = blocking(move || (decide(&mut state.scheduler, moment.local()), state));
+        let (decision, state) = decided.await.map_err(HandleError::Internal)?;
+        Ok((Self { runner, state }, decision))
+    }
+
+    /// Commits all that the scheduler has decided.
+    pub(super) async fn commit_backlog(&mut self) {
+        while let Some(writes) = self.next_writes() {
+            let committed = async {
+                for command in writes.commands {
+                    self.commit(&writes.account, command).await?;
+                }
+                Ok(())
+            };
+            let result = committed.await;
+            self.finish(writes.purpose, result);
+        }
+    }
+
+    pub(super) async fn commit(
+        &mut self,
+        account: &Principal,
+        command: Command,
+    ) -> Result<(), HandleError> {
+        let handle = &self.runner.handle;
+        let mut staged = self
+            .state
+            .scheduler
+            .stage(command, &handle.view().image, now())?;
+        if let Some(command) = staged.proposal.take() {
+            propose(handle, account, command).await?;
+        }
+        if staged.edits_memory() && (self.term().is_none() || self.term() != self.runner.led_term())
+        {
+            return Err(RequestError::LeaderChanged.into());
+        }
+        self.scheduler().confirm(staged);
+        self.publish();
+        Ok(())
+    }
+
+    pub(super) fn finish(&mut self, purpose: Purpose, result: Result<(), HandleError>) {
+        let result = result.map_err(|error| match error {
+            HandleError::Refused(error) => error,
+            HandleError::Internal(error) => {
+                tracing::warn!(
+                    error,
+                    "failed to advance or clean up replica moves; retrying"
+                );
+                RequestError::Unavailable(error)
+            }
+            other => RequestError::Unavailable(other.to_string()),
+        });
+        let moment = Moment::of(&self.runner.handle);
+        self.scheduler().finish(purpose, result, moment.local());
+    }
+
+    fn next_writes(&mut self) -> Option<Writes> {
+        let moment = Moment::of(&self.runner.handle);
+        let writes = self.scheduler().next_writes(moment.local());
+        self.publish();
+        writes
+    }
+
+    fn publish(&mut self) {
+        let notices = self.scheduler().take_notices();
+        let events: Vec<MoveEvent> = notices.into_iter().filter_map(log).collect();
+        self.runner.published.send_modify(|published| {
+            published.term = self.state.term;
+            published.board.clone_from(self.state.scheduler.board());
+            published.events.extend(events);
+            let excess = published.events.len().saturating_sub(EVENTS_MAX);
+            published.events.drain(..excess);
+        });
+    }
+}
+
+/// Fails unless the command has taken effect. Once it returns, the command can no longer commit
+/// while this node leads.
+pub(super) async fn propose(
+    handle: &Handle,
+    account: &Principal,
+    command: Command,
+) -> Result<LogIndex, HandleError> {
+    let level = handle.view().image.feature_level();
+    command.check_level(level).map_err(rejected)?;
+    let mut request = CommandRequest::own(command);
+    request.principal = account.clone();
+    let write = handle.propose(request).await;
+    let mut error = write.as_ref().err().cloned();
+    while matches!(
+        error,
+        Some(HandleError::Refused(RequestError::OutcomeUnknown))
+    ) {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        error = handle.propose(CommandRequest::own(barrier())).await.err();
+    }
+    let write = write?;
+    effect(write.outcome)?;
+    Ok(write.id.index)
+}
+
+/// Logs a notice, and returns it as an event if users should see it.
+fn log(notice: Notice) -> Option<MoveEvent> {
+    match notice {
+        Notice::Finished(job, state) => {
+            tracing::info!(
+                job = job.0,
+                state = state.as_str(),
+                "a move job has finished"
+            );
+            None
+        }
+        Notice::Retrying(job, error) => {
+            let job = job.map(|id| id.0);
+            tracing::warn!(job, %error, "failed to advance or clean up replica moves; retrying");
+            None
+        }
+        Notice::Failed(job, message) => Some(event(Some(job), message)),
+        Notice::Reverted(job, message) => Some(event(job, message)),
+    }
+}
+
+fn event(job: Option<JobId>, message: String) -> MoveEvent {
+    let job = job.map(|id| id.0);
+    tracing::warn!(job, "{}", message.replace('\n', " "));
+    let mut event = MoveEvent::default();
+    event.timestamp = now().0;
+    event.job_id = job;
+    event.message = message;
+    event
+}
