@@ -220,17 +220,13 @@ fn move_jobs_end_cleanly_across_failovers_and_restarts() {
     assert!(total.faults.job_copies > 10 && total.terms > 4, "{total}");
 }
 
-/// `DMQ_SIM_RUNS` sets the number of seeds.
-#[test]
-#[ignore = "needs an optimised build: cargo xtask test sim"]
-fn quarantines_are_safe_and_timely_across_failovers_and_second_failures() {
+/// Runs the first seeds that `select` accepts, and returns their number and their total. `DMQ_SIM_RUNS`
+/// sets that number.
+fn first_seeds(select: fn(&sim::Params) -> bool) -> (u64, sim::Report) {
     let (mut total, mut failures) = (sim::Report::default(), Vec::new());
     let runs = number("DMQ_SIM_RUNS").unwrap_or(10);
     let all = (1..).map(sim::Params::from_seed);
-    for params in all
-        .filter(|it| it.sick_brokers)
-        .take(runs.try_into().unwrap())
-    {
+    for params in all.filter(select).take(runs.try_into().unwrap()) {
         match sim::run_with(params) {
             Ok(report) => total.add(&report),
             Err(failure) => failures.push(failure.to_string()),
@@ -238,11 +234,29 @@ fn quarantines_are_safe_and_timely_across_failovers_and_second_failures() {
     }
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
     println!("{total}");
+    assert!(total.terms > 2 * runs, "{total}");
+    (runs, total)
+}
+
+#[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
+fn quarantines_are_safe_and_timely_across_failovers_and_second_failures() {
+    let (runs, total) = first_seeds(|it| it.sick_brokers && !it.outages);
+    let seen = total.faults;
+    assert!(seen.quarantines > runs && seen.releases > 0, "{total}");
+    assert!(seen.fenced_early > 0, "{total}");
+}
+
+#[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
+fn outages_lose_no_record_that_a_replica_has_and_every_job_ends() {
+    let (runs, total) = first_seeds(|it| it.outages);
+    let seen = total.faults;
     assert!(
-        total.faults.quarantines > runs && total.faults.releases > 0,
+        seen.compared_logs > runs && seen.job_copies > runs,
         "{total}"
     );
-    assert!(total.terms > 2 * runs, "{total}");
+    assert!(seen.reverted_copies > 0, "{total}");
 }
 
 /// Maximum driver delays in microseconds: a negligible one, and two thirds of the election timeout.

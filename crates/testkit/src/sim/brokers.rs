@@ -1,24 +1,39 @@
-//! A model of Kafka brokers that replicate records, get sick and heal. A log is only its end offset,
-//! and every broker knows the committed metadata at once.
+//! A model of Kafka brokers that replicate records, get sick, crash and heal. Each has a log per
+//! replica, a disk, and its own copy of the metadata.
+
+mod log;
+mod partition;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use dmq_controller::stalls::{Mark, Question, Reading};
+use dmq_controller::crashes::ConnectionId;
+use dmq_controller::elections::{Found, Questions};
+use dmq_controller::stalls::{Question, Reading};
 use dmq_ids::{DirectoryId, LogIndex, Rng};
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration};
+use dmq_metadata::log_dirs::{Directory, LogDirs, Space};
 use dmq_metadata::quarantine::awaits_replica;
 use dmq_metadata::{
-    BrokerEpoch, BrokerId, BrokerIncarnation, Command, CreateTopic, Host, Image, IsrMember,
-    LeaderEpoch, LeaderRecovery, Partition, PartitionKey, RegisterBroker, TopicConfigs, TopicId,
-    TopicLayout, TopicName, TopicRef, UpdatePartition,
+    BrokerEpoch, BrokerId, BrokerIncarnation, Command, CreateTopic, Host, Image, LeaderEpoch,
+    Listener, Partition, PartitionKey, RegisterBroker, TopicConfigs, TopicId, TopicLayout,
+    TopicName,
 };
+use dmq_rebalance::sizes::Report;
 use dmq_replica::Heartbeat;
 use uuid::Uuid;
 
+use self::partition::SimPartition;
 use super::history::Violation;
-use super::params::SECOND;
+use super::params::{MS, SECOND};
 
+/// The time between two steps of the brokers.
+pub(super) const STEP: u64 = 250 * MS;
+/// `kafka.brokers.election-wait-ms`, which is shorter than the longest incident.
+pub(super) const ELECTION_WAIT: u64 = 100 * SECOND;
+const RECORD_BYTES: u64 = 10_000;
+const DISK_BYTES: u64 = 1 << 40;
 /// Kafka's `replica.lag.time.max.ms`.
 pub(super) const LAG_MAX: u64 = 30 * SECOND;
 /// Every run has this topic, with three replicas, a minimum ISR of two, and steady writes.
@@ -38,6 +53,8 @@ pub(super) enum Health {
     HungDataDisk,
     /// Writes no metadata, but replicates.
     HungMetadataDisk,
+    /// Replicates, but a firewall resets its connections with the quorum.
+    Firewalled,
     /// Does nothing, and later continues with the same registration.
     Paused,
     /// Asks for a controlled shutdown, and exits once it is fenced.
@@ -51,12 +68,13 @@ impl Health {
     pub(super) fn replicates(self) -> bool {
         matches!(
             self,
-            Self::Well | Self::Slow | Self::HungMetadataDisk | Self::Stopping
+            Self::Well | Self::Slow | Self::HungMetadataDisk | Self::Firewalled | Self::Stopping
         )
     }
 
+    /// Whether it reaches the controller, and the controller reaches it.
     pub(super) fn responds(self) -> bool {
-        !matches!(self, Self::Paused | Self::Down)
+        !matches!(self, Self::Firewalled | Self::Paused | Self::Down)
     }
 
     pub(super) fn fetches_metadata(self) -> bool {
@@ -68,6 +86,8 @@ impl Health {
     }
 }
 
+pub(super) type Brokers = BTreeMap<BrokerId, SimBroker>;
+
 #[derive(Debug, Default)]
 pub(super) struct SimBroker {
     pub(super) health: Health,
@@ -75,7 +95,13 @@ pub(super) struct SimBroker {
     pub(super) heals_at: u64,
     /// When it last had been unable to replicate for two seconds.
     pub(super) stalled_at: Option<u64>,
-    starts: u128,
+    /// Whether it is down because its host is, which then neither closes nor refuses connections.
+    pub(super) is_without_power: bool,
+    /// Until when other files leave no space on its disk.
+    pub(super) full_until: u64,
+    starts: u64,
+    /// Whether it has been unfenced since it started, and so has opened its port.
+    is_serving: bool,
     /// The epoch of its last controlled shutdown.
     stopped: Option<BrokerEpoch>,
     read: LogIndex,
@@ -83,10 +109,14 @@ pub(super) struct SimBroker {
 
 impl SimBroker {
     fn next_incarnation(&self) -> BrokerIncarnation {
-        BrokerIncarnation(Uuid::from_u128(self.starts + 1))
+        BrokerIncarnation(Uuid::from_u64_pair(0, self.starts + 1))
     }
 
-    pub(super) fn advance(&mut self, id: BrokerId, image: &Image, now: u64) {
+    pub(super) fn process_id(&self) -> ConnectionId {
+        self.starts
+    }
+
+    fn advance(&mut self, id: BrokerId, image: &Image, now: u64) {
         let Some(row) = image.broker(id) else {
             return;
         };
@@ -96,15 +126,15 @@ impl SimBroker {
             }
             Health::Down if row.incarnation == Some(self.next_incarnation()) => {
                 self.starts += 1;
+                self.is_without_power = false;
+                self.is_serving = false;
                 self.health = Health::Well;
             }
             Health::Stopping | Health::Down => {}
             _ if now < self.heals_at => {}
             _ => self.health = Health::Well,
         }
-        if self.health.fetches_metadata() {
-            self.read = image.index();
-        }
+        self.is_serving |= !row.fenced;
         if !self.health.replicates() && now >= self.sick_since + 2 * SECOND {
             self.stalled_at = Some(now);
         }
@@ -132,14 +162,20 @@ impl SimBroker {
             min: 0,
             max: it.max,
         });
+        let listener = Listener {
+            name: "BROKER".parse().expect("a valid name"),
+            host: Host::parse("localhost").expect("a valid host"),
+            port: 9_000,
+            security_protocol: "PLAINTEXT".parse().expect("a valid protocol"),
+        };
         Some(Command::RegisterBroker(RegisterBroker {
             broker_id: id,
             cluster_id: None,
             incarnation: Some(self.next_incarnation()),
-            host: Host::parse("localhost").expect("a valid host"),
-            port: 9_000,
+            host: listener.host.clone(),
+            port: listener.port,
             rack: None,
-            listeners: Vec::new(),
+            listeners: vec![listener],
             features: None,
             previous_epoch: self.stopped,
             live_from_epoch: None,
@@ -152,34 +188,21 @@ impl SimBroker {
     }
 }
 
-#[derive(Debug, Default)]
-struct Replica {
-    end: u64,
-    caught_up_at: u64,
-}
-
-#[derive(Debug, Default)]
-struct Log {
-    replicas: BTreeMap<BrokerId, Replica>,
-    high_watermark: u64,
-}
-
-impl Log {
-    fn end(&self, id: BrokerId) -> u64 {
-        self.replicas.get(&id).map_or(0, |it| it.end)
-    }
-}
-
 #[derive(Debug)]
 pub(super) struct Cluster {
-    pub(super) brokers: BTreeMap<BrokerId, SimBroker>,
+    pub(super) brokers: Brokers,
     pub(super) topics: Vec<CreateTopic>,
-    logs: BTreeMap<PartitionKey, Log>,
+    /// Whether the nodes can ask the brokers for offsets and sizes.
+    pub(super) is_reachable: bool,
+    /// Whether the run has outages. Its brokers then act on the metadata that they have fetched.
+    /// Otherwise they know it at once, and their producers write in bursts.
+    pub(super) has_outages: bool,
+    partitions: BTreeMap<PartitionKey, SimPartition>,
 }
 
 impl Cluster {
     /// Draws three to five brokers, each of which is to lead one partition of every topic.
-    pub(super) fn new(rng: &mut Rng) -> Self {
+    pub(super) fn new(has_outages: bool, rng: &mut Rng) -> Self {
         let count = 3 + rng.scaled(3);
         let kinds = [
             ("busy", 3, None),
@@ -206,131 +229,176 @@ impl Cluster {
                 configs: TopicConfigs::parse(config).expect("a valid config"),
             }
         });
-        let topics = topics.filter(|it| it.topic_id == BUSY || rng.once_in(3));
+        let topics = topics.filter(|it| it.topic_id == BUSY || has_outages != rng.once_in(3));
         let brokers = (1..=count).map(|id| (BrokerId(id), SimBroker::default()));
         Self {
             brokers: brokers.collect(),
             topics: topics.collect(),
-            logs: BTreeMap::new(),
+            is_reachable: !rng.once_in(5),
+            has_outages,
+            partitions: BTreeMap::new(),
         }
     }
 
-    pub(super) fn health(&self, id: BrokerId) -> Health {
-        self.brokers[&id].health
-    }
-
-    /// Produces and copies a partition's records. Returns the ISR change that its leader wants.
-    pub(super) fn replicate(
+    /// Lets the brokers start, heal and fetch metadata.
+    pub(super) fn advance(
         &mut self,
         image: &Image,
-        row: &Partition,
         now: u64,
         rng: &mut Rng,
-    ) -> Option<Command> {
-        let leader = row.leader.filter(|id| self.health(*id).appends())?;
-        let is_reachable = self.health(leader).replicates();
-        let log = self.logs.entry(row.key()).or_default();
-        let is_writable = row.isr.len() >= minimum_isr(image, row);
-        let produced = match (is_writable && row.topic_id != IDLE, rng.once_in(200)) {
-            (false, _) => 0,
-            (true, false) => rng.between(1, 5),
-            (true, true) => 20_000,
-        };
-        let (end, mut isr) = (log.end(leader) + produced, Vec::new());
-        for &id in &row.replicas {
-            let (health, replica) = (
-                self.brokers[&id].health,
-                log.replicas.entry(id).or_default(),
-            );
-            let fetches = is_reachable && health.replicates() && rng.chance(900);
-            if id == leader {
-                replica.end = end;
-            } else if fetches {
-                replica.end = end.min(replica.end + if health == Health::Slow { 1 } else { 1_000 });
-            }
-            if replica.end == end {
-                replica.caught_up_at = now;
-            }
-            let stays = row.is_in_sync(id) && now < replica.caught_up_at + LAG_MAX;
-            if stays || (fetches && replica.end == end && image.is_active(id)) {
-                isr.push(id);
-            }
-        }
-        if is_writable {
-            log.high_watermark = row.isr.iter().map(|id| log.end(*id)).min()?;
-        }
-        if isr == row.isr && row.recovery == LeaderRecovery::Recovered {
-            return None;
-        }
-        let member = |broker_id| IsrMember {
-            broker_id,
-            broker_epoch: image.broker(broker_id).map(|it| it.epoch),
-        };
-        Some(Command::UpdatePartition(UpdatePartition {
-            topic: TopicRef::Id(row.topic_id),
-            partition_id: row.partition_id,
-            broker_id: leader,
-            broker_epoch: image.broker(leader)?.epoch,
-            leader_epoch: row.leader_epoch,
-            partition_epoch: row.partition_epoch,
-            new_isr: isr.into_iter().map(member).collect(),
-            recovery: LeaderRecovery::Recovered,
-        }))
-    }
-
-    /// Follows a committed change of a partition, and checks that it loses no committed record.
-    pub(super) fn follow(
-        &mut self,
-        command: &Command,
-        old: &Partition,
-        new: &Partition,
-        now: u64,
     ) -> Result<(), Violation> {
-        let log = self.logs.entry(new.key()).or_default();
-        if let Command::UpdatePartition(update) = command {
-            // A real leader has waited for a new member ever since it proposed the change.
-            for member in &update.new_isr {
-                let replica = log.replicas.entry(member.broker_id).or_default();
-                replica.end = replica.end.max(log.high_watermark);
+        for (&id, broker) in &mut self.brokers {
+            let starts = broker.starts;
+            broker.advance(id, image, now);
+            let is_late = self.has_outages && broker.starts == starts && rng.once_in(3);
+            let fetches = broker.health.fetches_metadata();
+            if fetches && !is_late {
+                broker.read = image.index();
+            } else if is_late || self.has_outages || broker.health == Health::Down {
+                // Without metadata, it cannot follow a new leader.
+                if !fetches && now >= broker.sick_since + 2 * SECOND {
+                    broker.stalled_at = Some(now);
+                }
+                continue;
             }
-        }
-        let Some(leader) = new.leader else {
-            return Ok(());
-        };
-        if new.is_unclean_successor_of(old) {
-            log.high_watermark = log.high_watermark.min(log.end(leader));
-        }
-        if new.isr.iter().any(|id| log.end(*id) < log.high_watermark) {
-            return Err(format!(
-                "an in-sync replica lacks committed records after {command:?}: {new:?}, {log:?}"
-            ));
-        }
-        if new.leader != old.leader {
-            let end = log.end(leader);
-            for replica in log.replicas.values_mut() {
-                (replica.end, replica.caught_up_at) = (replica.end.min(end), now);
+            for row in image.partitions() {
+                self.partitions
+                    .entry(row.key())
+                    .or_default()
+                    .learn(id, row, now)?;
             }
         }
         Ok(())
     }
 
-    /// Responds to `ListOffsets`.
-    pub(super) fn respond(&self, image: &Image, question: &Question, now: u64) -> Reading {
-        let offset = |&(key, epoch): &(PartitionKey, LeaderEpoch)| {
-            let (row, log) = (image.partition(key.0, key.1)?, self.logs.get(&key)?);
-            let offset = match question.mark {
-                Mark::LogEnd => log.end(question.broker),
-                Mark::HighWatermark => log.high_watermark,
+    /// Stops a running broker at once. Without power, it loses some of the records in each log.
+    pub(super) fn crash(&mut self, id: BrokerId, is_without_power: bool, rng: &mut Rng) {
+        for partition in self.partitions.values_mut() {
+            let kept = match rng.below(4) {
+                0 if is_without_power => 0,
+                1 | 2 if is_without_power => rng.between(900, 1_000),
+                _ => 1_000,
             };
-            (row.leader_epoch == epoch).then_some((key, epoch, offset))
-        };
-        Reading {
-            broker: question.broker,
-            mark: question.mark,
-            at: Duration::from_micros(now),
-            offsets: question.partitions.iter().filter_map(offset).collect(),
+            partition.crash(id, kept);
+        }
+        if let Some(broker) = self.brokers.get_mut(&id) {
+            broker.health = Health::Down;
+            broker.is_without_power = is_without_power;
         }
     }
+
+    /// Produces and copies records. Returns the ISR changes that the leaders propose.
+    pub(super) fn replicate(
+        &mut self,
+        image: &Image,
+        now: u64,
+        rng: &mut Rng,
+    ) -> Result<Vec<Command>, Violation> {
+        let mut proposals = Vec::new();
+        for ((topic, _), partition) in &mut self.partitions {
+            let produced = if *topic == IDLE {
+                0
+            } else if !self.has_outages && rng.once_in(200) {
+                20_000
+            } else {
+                rng.between(1, 5)
+            };
+            proposals.extend(partition.replicate(image, &self.brokers, produced, now, rng)?);
+        }
+        Ok(proposals)
+    }
+
+    /// Follows a committed change of a partition from its old row to its new one.
+    pub(super) fn follow(
+        &mut self,
+        command: &Command,
+        image: &Image,
+        rows: [&Arc<Partition>; 2],
+        now: u64,
+    ) -> Result<(), Violation> {
+        let partition = self.partitions.entry(rows[0].key()).or_default();
+        partition.follow(command, image, rows, &self.brokers, now)
+    }
+
+    pub(super) fn responds(&self, id: BrokerId) -> bool {
+        let broker = &self.brokers[&id];
+        self.is_reachable && broker.is_serving && broker.health.responds()
+    }
+
+    /// Responds to the stall detector's `ListOffsets`.
+    pub(super) fn offsets(&self, question: &Question, at: Duration) -> Option<Reading> {
+        let Question { broker, mark, .. } = *question;
+        let offset = |&(key, epoch): &(PartitionKey, LeaderEpoch)| {
+            Some((
+                key,
+                epoch,
+                self.partitions.get(&key)?.offset(broker, epoch, mark)?,
+            ))
+        };
+        self.responds(broker).then(|| Reading {
+            broker,
+            mark,
+            at,
+            offsets: question.partitions.iter().filter_map(offset).collect(),
+        })
+    }
+
+    /// Responds to the requests of an election. `image` is that of the node that asks.
+    pub(super) fn log_ends(&self, image: &Image, questions: &Questions) -> Found {
+        let mut found = Found::default();
+        for (&id, keys) in questions {
+            let end = |key: &PartitionKey| {
+                let epoch = image.partition(key.0, key.1)?.leader_epoch;
+                Some((id, *key, self.partitions.get(key)?.log_end(id, epoch)?))
+            };
+            if self.responds(id) {
+                found.ends.extend(keys.iter().filter_map(end));
+            } else {
+                found.failed.insert(id);
+            }
+        }
+        found
+    }
+
+    /// Responds to `DescribeLogDirs`.
+    pub(super) fn sizes(&self, image: &Image, id: BrokerId, now: u64) -> Option<Report> {
+        let size = |row: &Arc<Partition>| {
+            Some((row.key(), self.partitions.get(&row.key())?.bytes_on(id)?, 0))
+        };
+        let replicas: Vec<_> = image.partitions_on(id, None).filter_map(size).collect();
+        let log_bytes = replicas.iter().map(|(_, bytes, _)| bytes).sum();
+        let is_full = now < self.brokers[&id].full_until;
+        let directory = Directory {
+            path: "/data".to_owned(),
+            space: Some(Space {
+                capacity_bytes: DISK_BYTES,
+                free_bytes: if is_full { 0 } else { DISK_BYTES - log_bytes },
+            }),
+            logs: replicas.len() as u64,
+            log_bytes,
+            ..Directory::default()
+        };
+        let directories = vec![directory];
+        self.responds(id).then(|| {
+            Report::of(
+                LogDirs {
+                    directories,
+                    replicas,
+                },
+                image,
+                id,
+            )
+        })
+    }
+}
+
+pub(super) fn is_heartbeat_due(id: BrokerId, now: u64) -> bool {
+    (now + u64::from(id.0) * STEP).is_multiple_of(2 * SECOND)
+}
+
+/// Returns the replicas that a reassignment is adding.
+pub(super) fn new_replicas(row: &Partition) -> Vec<BrokerId> {
+    row.reassignment.iter().flat_map(|it| it.adding()).collect()
 }
 
 /// Returns the ISR size below which a leader rejects `acks=all` writes.

@@ -35,7 +35,7 @@ impl World {
             end = self.time.now + self.params.recovery;
         }
         if self.params.sick_brokers {
-            self.finish_quarantines()?;
+            self.finish_recovery()?;
             end = self.time.now + self.params.recovery;
         }
         // Stop the clients, so that the log stops growing.

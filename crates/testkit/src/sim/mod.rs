@@ -1,8 +1,8 @@
 //! The whole-node simulator. It runs real members on simulated disks, network and time, and injects
 //! faults. The seed determines the entire run.
 //!
-//! The code under test is `replica` with the real `log` and `metadata`, plus the restart matrix in
-//! `store`. Everything else is simulated:
+//! The code under test is `replica` with the real `log` and `metadata`, `controller`, and the restart
+//! matrix in `store`. Everything else is simulated:
 //!
 //! - Threads: each component processes its queue at a random time.
 //! - Disks: unsynced writes are lost, torn or kept.
@@ -20,8 +20,9 @@
 //! | `client`, `requests`, `initialize`, `admin` | Clients, administrators and their requests |
 //! | `members` | Configurations, and which disks the quorum can lose |
 //! | `plan`, `messages`, `network`, `faults`, `disk_faults`, `bit_rot` | Fault injection |
+//! | `controller`, `runner` | The drivers of the controller's decisions and of its job scheduler |
 //! | `moves` | Move jobs and their invariants |
-//! | `brokers`, `sickness`, `quarantine` | Sick brokers, the stall detector and its invariants |
+//! | `brokers`, `sickness`, `quarantine` | Model brokers, their faults, and the invariants of quarantines |
 //! | `starvation` | Runs with slow but healthy members |
 //! | `history`, `checks`, `corruption`, `kafka` | Invariants |
 //! | `report`, `trace`, `shrink` | Results, traces and shrinking |
@@ -31,6 +32,7 @@ mod bit_rot;
 mod brokers;
 mod checks;
 mod client;
+mod controller;
 mod corruption;
 mod crashes;
 mod disk_faults;
@@ -50,6 +52,7 @@ mod quarantine;
 mod report;
 mod requests;
 mod responses;
+mod runner;
 mod scheduler;
 mod shrink;
 mod sickness;

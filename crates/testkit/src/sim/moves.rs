@@ -1,39 +1,35 @@
 //! Runs move jobs on every node that believes it is the controller, and checks each committed step.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use dmq_ids::Rng;
+use dmq_controller::jobs::{Notice, effect};
+use dmq_controller::{LocalState, active_term};
+use dmq_ids::{Rng, Term};
 use dmq_metadata::moves::{CheckKind, Goal, GoalKind, JobId, JobSpec, JobState, Move};
-use dmq_metadata::undo::Reconciler;
 use dmq_metadata::{
     BrokerId, ClusterId, Command, DeleteTopic, Envelope, FeatureLevel, Image, IsrMember,
-    LeaderRecovery, LogTime, Partition, Principal, Reply, RequestId, TopicRef, UpdatePartition,
-    WallTime, advance, apply, throttle,
+    LeaderRecovery, LogTime, Partition, Principal, RequestId, TopicRef, UpdatePartition, WallTime,
+    advance, apply, throttle,
 };
 use dmq_rebalance::assessment::{PlanRequest, assess};
-use dmq_rebalance::jobs::{self, Observed, Step};
+use dmq_rebalance::jobs::{self, Observed};
 use dmq_rebalance::sizes::Snapshot;
-use dmq_replica::{Ack, CommittedWrite, DriverInput, Proposal, RequestError};
+use dmq_replica::{Ack, CommittedWrite, DriverInput, Proposal, Reply, RequestError};
 use uuid::Uuid;
 
+use super::brokers::BUSY;
 use super::client::BROKERS;
 use super::history::Violation;
 use super::node::CLUSTER;
 use super::params::{MS, Params, SECOND};
 use super::responses::RoutedResponse;
+use super::runner::Runner;
 use super::world::{Event, World};
 
 /// The most unfinished jobs.
 const JOBS_MAX: usize = 3;
 const WAVE_SIZE: u32 = 2;
-
-/// One process's job runner, which has at most one write in flight.
-#[derive(Debug, Default)]
-pub(super) struct Runner {
-    writes: VecDeque<Command>,
-    is_waiting: bool,
-}
 
 /// Replays the committed log one entry at a time, because a node's views skip entries.
 pub(super) struct Moves {
@@ -52,10 +48,15 @@ impl Moves {
         }
     }
 
-    /// Applies a command, and returns how many copies a job started with it.
-    fn replay(&mut self, envelope: &Envelope) -> Result<u64, Violation> {
+    /// Applies the next entry, and returns how many copies a job started with it.
+    pub(super) fn replay(&mut self, envelope: Option<&Envelope>) -> Result<u64, Violation> {
+        let index = self.image.index().next();
+        let Some(envelope) = envelope else {
+            advance(&mut self.image, index).map_err(|it| it.to_string())?;
+            return Ok(0);
+        };
         let (before, mut started) = (self.image.clone(), 0);
-        apply(&mut self.image, before.index().next(), envelope).map_err(|it| it.to_string())?;
+        apply(&mut self.image, index, envelope).map_err(|it| it.to_string())?;
         if let Command::EditMoveJob(write) = &envelope.command
             && let Some(old) = before.jobs().get(write.edit.id)
             && let Some(job) = self.image.jobs().get(old.id)
@@ -81,13 +82,13 @@ impl Moves {
             }
             self.undisturbed.insert(job.id);
         }
-        if self.image.active_brokers().len() < BROKERS {
+        if self.image.active_brokers().len() < self.image.brokers().count().max(BROKERS) {
             self.undisturbed.clear();
         }
         Ok(started)
     }
 
-    fn is_clean(&self) -> bool {
+    pub(super) fn is_clean(&self) -> bool {
         let mut topics = self.image.topics();
         self.image.jobs().unfinished().next().is_none()
             && self.image.moving_partitions().next().is_none()
@@ -104,11 +105,8 @@ impl World {
         }
         while self.moves.image.index() < self.history.last() {
             let index = self.moves.image.index().next();
-            if let Some(envelope) = self.history.take_command(index)? {
-                self.faults.job_copies += self.moves.replay(&envelope)?;
-            } else {
-                advance(&mut self.moves.image, index).map_err(|it| it.to_string())?;
-            }
+            let envelope = self.history.take_command(index)?;
+            self.faults.job_copies += self.moves.replay(envelope.as_ref())?;
         }
         for node in 0..self.nodes.len() {
             self.take_job_turn(node);
@@ -116,57 +114,66 @@ impl World {
         Ok(())
     }
 
-    fn take_job_turn(&mut self, node: usize) {
+    pub(super) fn take_job_turn(&mut self, node: usize) {
         let Some(process) = &mut self.nodes[node].process else {
             return;
         };
-        let (status, runner) = (process.driver.status(), &mut process.runner);
-        let (image, rng) = (&process.view.image, &mut self.moves.rng);
-        let is_ready = status.is_leader() && process.view.last.term == status.term;
-        if !is_ready || image.feature_level() < FeatureLevel::MOVE_JOBS {
-            runner.writes.clear();
+        let status = process.driver.status();
+        let image = &process.view.image;
+        let has_level = image.feature_level() >= FeatureLevel::MOVE_JOBS;
+        let Some(term) = active_term(&status).filter(|_| has_level) else {
             return;
-        }
-        if runner.is_waiting {
-            return;
-        }
-        let sizes = Snapshot::default();
-        let observed = Observed {
-            image,
-            jobs: image.jobs(),
-            sizes: &sizes,
-            now: status.log_time,
-            is_held: false,
         };
-        if runner.writes.is_empty() {
-            runner.writes = decide(observed, self.plan.chaos, rng).into();
+        let runner = &mut process.runner;
+        if runner.term != term {
+            *runner = Runner::new(term);
         }
-        let (other, write) = (
-            interfere(image, self.plan.chaos, rng),
-            runner.writes.pop_front(),
-        );
-        runner.is_waiting = write.is_some();
+        let local = LocalState {
+            now: Duration::from_micros(self.time.now),
+            image,
+            status: &status,
+        };
+        let unknown = Snapshot::default();
+        let sizes = process
+            .controller
+            .tenure
+            .as_ref()
+            .map_or(&unknown, |it| &it.sizes);
+        let is_chaos = self.plan.chaos;
+        let rng = &mut self.moves.rng;
+        // The model brokers take minutes to copy, so their administrator acts less often.
+        let is_acting = !self.params.outages || rng.once_in(8);
+        if is_acting && is_chaos && image.jobs().unfinished().count() < JOBS_MAX && rng.once_in(10)
+        {
+            runner.submit(local, sizes, |observed| submission(observed, rng));
+        }
+        let write = runner.poll(local, sizes, rng);
+        let notices = runner.take_notices();
+        let reverts = notices
+            .iter()
+            .filter(|it| matches!(it, Notice::Reverted(..)));
+        self.faults.reverted_copies += reverts.count() as u64;
+        let other = is_acting
+            .then(|| administer(image, is_chaos, rng))
+            .flatten();
+        let other = other.or_else(|| {
+            self.params
+                .moves
+                .then(|| complete_copy(image, is_chaos, rng))?
+        });
         // The other command goes first, so that it makes the decision stale.
         if let Some(command) = other {
-            self.propose(node, command, dmq_replica::Reply::new(drop));
+            self.propose(node, command, Reply::new(drop));
         }
         if let Some(command) = write {
-            let reply = self.reply(|result: Result<CommittedWrite, RequestError>| {
-                RoutedResponse::Job(result.is_ok_and(|it| match it.outcome {
-                    Ok(Reply::TransactionDone(done)) => done.holds,
-                    outcome => outcome.is_ok(),
-                }))
+            let reply = self.reply(move |result: Result<CommittedWrite, RequestError>| {
+                RoutedResponse::Job(term, result.and_then(|it| effect(it.outcome)))
             });
             self.propose(node, command, reply);
         }
     }
 
-    pub(super) fn propose(
-        &mut self,
-        node: usize,
-        command: Command,
-        reply: dmq_replica::Reply<CommittedWrite>,
-    ) {
+    pub(super) fn propose(&mut self, node: usize, command: Command, reply: Reply<CommittedWrite>) {
         let envelope = Envelope {
             request_id: RequestId(Uuid::from_u128(self.moves.rng.next_u128())),
             principal: Principal::controller(),
@@ -191,10 +198,20 @@ impl World {
         clippy::unnecessary_wraps,
         reason = "all response handlers share one signature"
     )]
-    pub(super) fn on_job_response(&mut self, node: usize, is_done: bool) -> Result<(), Violation> {
-        if let Some(process) = &mut self.nodes[node].process {
-            process.runner.is_waiting = false;
-            process.runner.writes.retain(|_| is_done);
+    pub(super) fn on_job_response(
+        &mut self,
+        node: usize,
+        term: Term,
+        result: Result<(), RequestError>,
+    ) -> Result<(), Violation> {
+        let process = self.nodes[node].process.as_mut();
+        if let Some(process) = process.filter(|it| it.runner.term == term) {
+            let local = LocalState {
+                now: Duration::from_micros(self.time.now),
+                image: &process.view.image,
+                status: &process.driver.status(),
+            };
+            process.runner.on_response(result, local);
         }
         Ok(())
     }
@@ -212,27 +229,16 @@ impl World {
     }
 }
 
-fn decide(observed: Observed<'_>, is_chaos: bool, rng: &mut Rng) -> Vec<Command> {
-    let unfinished: Vec<_> = observed.jobs.unfinished().collect();
-    if is_chaos && unfinished.len() < JOBS_MAX && rng.once_in(10) {
-        return submission(observed, rng).unwrap_or_default();
-    }
-    if let Some(job) = rng.pick(&unfinished) {
-        match jobs::next_step(job, observed) {
-            Step::Write(command) => return vec![*command],
-            Step::Plan => return jobs::plan_again(job, observed),
-            Step::Wait(_) => {}
-        }
-    }
-    let due = Reconciler::default().due(observed.image, observed.jobs, Duration::ZERO);
-    due.into_iter().map(Command::Transaction).collect()
-}
-
 /// Submits a throttled goal or plan file for a few topics.
-fn submission(observed: Observed<'_>, rng: &mut Rng) -> Option<Vec<Command>> {
+fn submission(observed: Observed<'_>, rng: &mut Rng) -> Option<(JobId, Vec<Command>)> {
     let (image, mut goal) = (observed.image, Goal::default());
-    let topics = image.topics_by_name(None).skip(rng.below(3)).take(3);
+    // The invariants of quarantines rely on the replicas of `BUSY`.
+    let topics = image.topics_by_name(None).filter(|it| it.id != BUSY);
+    let topics = topics.skip(rng.below(3)).take(3);
     goal.topics = topics.map(|it| it.name.to_string()).collect();
+    if goal.topics.is_empty() {
+        return None;
+    }
     let mut request = PlanRequest::new(goal);
     match rng.below(4) {
         0 => {
@@ -259,27 +265,24 @@ fn submission(observed: Observed<'_>, rng: &mut Rng) -> Option<Vec<Command>> {
     let mut spec = JobSpec::new(Principal::anonymous(), request.goal);
     (spec.throttle, spec.limits.wave_size) = (request.throttle, WAVE_SIZE);
     spec.accepted = CheckKind::ALL.to_vec();
-    Some(
-        jobs::submit(JobId(image.index().0), spec, &plan, observed, None)
-            .ok()?
-            .1,
-    )
+    jobs::submit(JobId(image.index().0), spec, &plan, observed, None).ok()
 }
 
-/// Sometimes pauses, resumes or cancels a job, or completes a copy.
-fn interfere(image: &Image, is_chaos: bool, rng: &mut Rng) -> Option<Command> {
+/// Sometimes pauses, resumes or cancels a job.
+fn administer(image: &Image, is_chaos: bool, rng: &mut Rng) -> Option<Command> {
     let unfinished: Vec<_> = image.jobs().unfinished().collect();
-    if let Some(job) = rng.pick(&unfinished) {
-        let state = match (job.state, rng.below(100)) {
-            (JobState::Paused, 0..20) => Some(JobState::Running),
-            (JobState::Running, 0..5) if is_chaos => Some(JobState::Paused),
-            (_, 99) if is_chaos => Some(JobState::Cancelling),
-            _ => None,
-        };
-        if let Some(state) = state {
-            return Some(jobs::set_state(job, state, image));
-        }
-    }
+    let job = rng.pick(&unfinished)?;
+    let state = match (job.state, rng.below(100)) {
+        (JobState::Paused, 0..20) => JobState::Running,
+        (JobState::Running, 0..5) if is_chaos => JobState::Paused,
+        (_, 99) if is_chaos => JobState::Cancelling,
+        _ => return None,
+    };
+    Some(jobs::set_state(job, state, image))
+}
+
+/// Sometimes reports a copy as complete, for brokers that have no logs.
+fn complete_copy(image: &Image, is_chaos: bool, rng: &mut Rng) -> Option<Command> {
     let moving: Vec<_> = image.moving_partitions().collect();
     let row = rng.pick(&moving).filter(|_| rng.once_in(4))?;
     let topic = TopicRef::Id(row.topic_id);

@@ -17,12 +17,12 @@ use dmq_replica::{
 };
 use dmq_store::{MemoryDatabase, MemoryStore, Owner};
 
+use super::controller::Controller;
 use super::crashes::CrashChecker;
 use super::hold::HoldChecker;
 use super::kafka;
-use super::moves::Runner;
 use super::params::{MS, Pace, Params};
-use super::sickness::Monitor;
+use super::runner::Runner;
 
 /// The ID of the simulated cluster.
 pub(super) const CLUSTER: &str = "sim";
@@ -106,7 +106,7 @@ pub(super) struct Process {
     pub(super) hold: HoldChecker,
     pub(super) crashes: CrashChecker,
     pub(super) runner: Runner,
-    pub(super) monitor: Option<Monitor>,
+    pub(super) controller: Controller,
     /// The components that already have a wake-up scheduled.
     pub(super) woken: BTreeSet<Part>,
 }
@@ -241,7 +241,7 @@ impl SimNode {
             hold: HoldChecker::default(),
             crashes: CrashChecker::default(),
             runner: Runner::default(),
-            monitor: None,
+            controller: Controller::default(),
             view: member.view,
             woken: BTreeSet::new(),
         });

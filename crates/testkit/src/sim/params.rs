@@ -82,6 +82,9 @@ pub struct Params {
     pub moves: bool,
     /// Whether the brokers replicate records and get sick, and the controller quarantines them.
     pub sick_brokers: bool,
+    /// Whether those brokers also lose power, fill their disks and lag behind the metadata, while
+    /// jobs move their replicas.
+    pub outages: bool,
     /// Whether this is a run with only slow members and dropped connections, in which the
     /// controller must not change.
     pub starved: bool,
@@ -99,8 +102,11 @@ impl Params {
         let busy = Self::busy(seed, &mut rng);
         if rng.chance(60) {
             Self::quiet(busy, &mut rng)
-        } else if seed > MUTANT_SEEDS && seed.is_multiple_of(8) {
-            Self::sick(busy, &mut rng)
+        } else if seed > MUTANT_SEEDS && seed.is_multiple_of(4) {
+            Self {
+                outages: !seed.is_multiple_of(8),
+                ..Self::sick(busy, &mut rng)
+            }
         } else {
             let kafka = seed > MUTANT_SEEDS && seed % 4 == 1;
             let moves = seed > MUTANT_SEEDS && seed % 4 == 3;
@@ -167,6 +173,7 @@ impl Params {
             kafka: false,
             moves: false,
             sick_brokers: false,
+            outages: false,
             starved: false,
             lying_disks: false,
             cuts: Cuts::default(),

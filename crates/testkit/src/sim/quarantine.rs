@@ -1,17 +1,21 @@
-//! The invariants of quarantines. They use what is really wrong with each broker, and none of the
-//! controller's own assessments.
+//! The invariants of quarantines, and the controller's deadlines. They use what is really wrong with
+//! each broker, and none of the controller's own assessments.
+
+use std::collections::BTreeMap;
 
 use dmq_ids::Term;
 use dmq_metadata::quarantine::{Origin, Quarantine, Stage};
-use dmq_metadata::{BrokerId, Command, Image, Partition, SetQuarantine};
+use dmq_metadata::{BrokerId, Command, Image, Partition, PartitionKey, SetQuarantine};
 
 use super::Faults;
-use super::brokers::{BUSY, Cluster, Health, LAG_MAX, minimum_isr};
+use super::brokers::{BUSY, Cluster, Health, LAG_MAX, minimum_isr, new_replicas};
 use super::history::Violation;
 use super::params::SECOND;
 
 /// How long a sick broker may block writes in a cluster that has no other trouble.
 const DETECTION_TIME: u64 = 8 * SECOND;
+/// The same for a broker whose process has died.
+const CRASH_DETECTION_TIME: u64 = 3 * SECOND;
 /// How long other trouble may delay a quarantine after it has ended.
 const SETTLING_TIME: u64 = 40 * SECOND;
 /// How long the controller may take to notice a change.
@@ -30,7 +34,7 @@ fn depends_on(
 ) -> bool {
     let others = row.replicas.iter().filter(|it| **it != id && count(**it));
     let minimum = minimum_isr(image, row);
-    row.is_replica(id) && row.replicas.len() > minimum && others.count() < minimum
+    row.is_replica(id) && row.original().len() > minimum && others.count() < minimum
 }
 
 /// Checks a command of the detector when it is proposed, because it may be committed much later.
@@ -145,7 +149,7 @@ fn partition_problem(
         return Some("a quarantined broker was not elected although only it could lead");
     }
     let leader = image.broker(new.leader?)?;
-    let is_removable = new.replicas.len() > minimum_isr(image, new)
+    let is_removable = new.original().len() > minimum_isr(image, new)
         && new.isr.iter().any(|id| image.is_active(*id));
     if leader.appears_fenced() {
         Some("a leader is hidden from clients")
@@ -174,6 +178,8 @@ pub(super) struct Deadlines {
     troubled_at: u64,
     /// When no automatically quarantined broker was last needed.
     spared_at: u64,
+    /// Since when the controller could have known that each copy goes to a full disk.
+    overflows: BTreeMap<(PartitionKey, BrokerId), u64>,
 }
 
 impl Deadlines {
@@ -208,12 +214,42 @@ impl Deadlines {
         Ok(())
     }
 
-    /// Checks that a sick leader is quarantined in time, if nothing else is wrong.
+    /// Checks that a copy to a full disk is reverted in time, if its partition can do without it.
+    pub(super) fn check_disks(
+        &mut self,
+        image: &Image,
+        cluster: &Cluster,
+        now: u64,
+    ) -> Result<(), Violation> {
+        let before = std::mem::take(&mut self.overflows);
+        for row in image.moving_partitions() {
+            let is_revertible = row.original().iter().all(|id| row.is_in_sync(*id));
+            for id in new_replicas(row) {
+                let is_known = cluster.responds(id) && image.is_running(id);
+                if !is_revertible
+                    || row.is_in_sync(id)
+                    || !is_known
+                    || now >= cluster.brokers[&id].full_until
+                {
+                    continue;
+                }
+                let since = before.get(&(row.key(), id)).copied().unwrap_or(now);
+                if now > since.max(self.impaired_at) + REACTION_TIME {
+                    return Err(format!(
+                        "a copy to the full disk of broker {id} continued: {row:?}"
+                    ));
+                }
+                self.overflows.insert((row.key(), id), since);
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that a sick leader is quarantined or fenced in time, if nothing else is wrong.
     pub(super) fn check_detection(
         &mut self,
         image: &Image,
         cluster: &Cluster,
-        has_connection: bool,
         now: u64,
     ) -> Result<(), Violation> {
         let mut sick = cluster
@@ -242,7 +278,8 @@ impl Deadlines {
         }
         let settled_at = self.troubled_at.max(self.impaired_at) + SETTLING_TIME;
         let deadline = settled_at.max(broker.sick_since + DETECTION_TIME);
-        let deadline = match (broker.health, has_connection) {
+        let deadline = match (broker.health, cluster.is_reachable) {
+            (Health::Down, _) => settled_at.max(broker.sick_since + CRASH_DETECTION_TIME),
             (Health::HungDisk | Health::HungDataDisk | Health::CutOff, true) => deadline,
             // The only evidence is that the ISRs shrink.
             (Health::CutOff, false) => deadline + LAG_MAX + REACTION_TIME,
@@ -250,7 +287,7 @@ impl Deadlines {
         };
         if now > deadline {
             return Err(format!(
-                "a sick broker was not quarantined in time: {id}, {broker:?}, {self:?}"
+                "a sick broker was not taken out of service in time: {id}, {broker:?}, {self:?}"
             ));
         }
         Ok(())

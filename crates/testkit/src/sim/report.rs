@@ -201,6 +201,8 @@ counters! {
     rejected_for_hold: "Commands rejected because a Kafka broker was held.",
     fenced_early: "Brokers that were fenced because they were reported as crashed.",
     job_copies: "Copies that move jobs started.",
+    reverted_copies: "Copies that the disk guard reverted.",
+    compared_logs: "Unclean elections in a cluster that compares logs.",
     quarantines: "Brokers that the controller quarantined.",
     probations: "Brokers that it put on probation.",
     releases: "Brokers that it released.",

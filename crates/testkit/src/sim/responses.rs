@@ -1,6 +1,6 @@
 //! Routes members' responses back to the simulated callers.
 
-use dmq_raft::LogIndex;
+use dmq_raft::{LogIndex, Term};
 use dmq_replica::{
     CommittedWrite, HeartbeatOutcome, Membership, Reply, RequestError, TransferOutcome,
 };
@@ -32,8 +32,8 @@ pub(super) enum RoutedResponse {
     Members(Result<Membership, RequestError>),
     /// For the administrator who transfers leadership.
     Transfer(Result<TransferOutcome, RequestError>),
-    /// For the job runner: whether its write is known to have taken effect.
-    Job(bool),
+    /// For the job runner of a term.
+    Job(Term, Result<(), RequestError>),
     /// For the node that requested a pin.
     Pin(usize, Result<(), RequestError>),
 }

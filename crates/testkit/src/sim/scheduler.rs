@@ -363,7 +363,7 @@ impl World {
                 self.faults.moved += u64::from(answer.is_ok());
                 Ok(())
             }
-            RoutedResponse::Job(is_done) => self.on_job_response(node, is_done),
+            RoutedResponse::Job(term, result) => self.on_job_response(node, term, result),
             RoutedResponse::Pin(asked_by, answer) => {
                 let from = self.nodes[node].member();
                 let result = match answer {

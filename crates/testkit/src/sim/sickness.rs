@@ -1,12 +1,10 @@
-//! Makes brokers sick, and runs the stall detector on every node that believes it is the controller.
+//! Makes brokers sick, crashes them and fills their disks, and runs the controller on every node.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use dmq_controller::stalls::{
-    Contacts, Finding, Mode, Observations, Question, Reading, StallDetector, TICK, Timeouts,
-};
-use dmq_ids::{Rng, Term};
+use dmq_controller::LocalState;
+use dmq_ids::Rng;
+use dmq_metadata::fixtures::set;
 use dmq_metadata::quarantine::Origin;
 use dmq_metadata::{
     BrokerId, Change, ClusterId, Command, EnableKafka, Image, Noop, SetQuarantine, advance, apply,
@@ -14,7 +12,8 @@ use dmq_metadata::{
 };
 use dmq_replica::{DriverInput, HeldBroker, Reply};
 
-use super::brokers::{Cluster, Health};
+use super::brokers::{Cluster, Health, STEP, is_heartbeat_due, new_replicas};
+use super::controller::Surroundings;
 use super::history::Violation;
 use super::kafka;
 use super::node::CLUSTER;
@@ -22,8 +21,8 @@ use super::params::{MS, Params, SECOND};
 use super::quarantine::{self, Deadlines};
 use super::world::{Event, World};
 
-const STEP: u64 = 250 * MS;
-const SESSION_TIMEOUT: Duration = Duration::from_secs(9);
+/// How often leaders are balanced, in seconds.
+const BALANCE_INTERVAL: u64 = 10;
 /// Covers the longest quarantine and the longest probation.
 const RELEASE_TIMEOUT: u64 = 3_600 * SECOND;
 /// Those that can lead to a quarantine are the most frequent.
@@ -45,36 +44,11 @@ const ILLNESSES: [Health; 15] = [
     Health::Down,
 ];
 
-/// One process's detector and its observations, for one term.
-#[derive(Debug, Default)]
-pub(super) struct Monitor {
-    term: Term,
-    detector: StallDetector,
-    stepped_at: Duration,
-    fetched: BTreeMap<BrokerId, u64>,
-    heartbeats: BTreeMap<BrokerId, u64>,
-    questions: Vec<Question>,
-    readings: Vec<Reading>,
-    findings: Vec<Finding>,
-}
-
-impl Monitor {
-    fn contacts(&self, now: u64) -> Contacts {
-        let age = |(id, at): (&BrokerId, &u64)| (*id, Duration::from_micros(now - at));
-        Contacts {
-            fetched: self.fetched.clone(),
-            heartbeat_ages: self.heartbeats.iter().map(age).collect(),
-        }
-    }
-}
-
 pub(super) struct Sickness {
     rng: Rng,
     /// The committed state, replayed one entry at a time.
     image: Image,
     cluster: Cluster,
-    /// Whether the controller can ask the brokers for offsets.
-    has_connection: bool,
     deadlines: Deadlines,
     next_incident: u64,
     held_until: Option<u64>,
@@ -87,8 +61,7 @@ impl Sickness {
         let mut rng = Rng::new(params.seed ^ 0x51c);
         Self {
             image: Image::new(ClusterId::parse(CLUSTER).expect("a valid cluster ID")),
-            cluster: Cluster::new(&mut rng),
-            has_connection: !rng.once_in(5),
+            cluster: Cluster::new(params.outages, &mut rng),
             deadlines: Deadlines::default(),
             next_incident: 30 * SECOND,
             held_until: None,
@@ -104,7 +77,7 @@ impl Sickness {
             && rows.all(|it| it.leader.is_some() && it.isr == it.replicas)
     }
 
-    /// Returns what an administrator and the controller's other tasks propose now.
+    /// Returns what an administrator and the writer of no-ops propose now.
     fn routine_commands(&self, nodes: usize, now: u64) -> Vec<Command> {
         let (image, mut commands) = (&self.image, Vec::new());
         if !image.serves_kafka() {
@@ -116,11 +89,14 @@ impl Sickness {
             let missing = topics.filter(|it| image.topic_by_id(it.topic_id).is_none());
             commands.extend(missing.cloned().map(Command::CreateTopic));
         }
+        if balance::interval_seconds(image) != Some(BALANCE_INTERVAL) {
+            let name = "leader.imbalance.check.interval.seconds";
+            commands.push(set("brokers/default", name, &BALANCE_INTERVAL.to_string()));
+        }
         if now.is_multiple_of(500 * MS) {
             commands.push(Command::Noop(Noop));
         }
         if now.is_multiple_of(40 * SECOND) {
-            commands.extend(balance::elections(image).map(Command::from));
             let manual = image
                 .quarantines()
                 .filter(|(_, it)| it.origin == Origin::Manual);
@@ -128,10 +104,6 @@ impl Sickness {
         }
         commands
     }
-}
-
-fn is_heartbeat_due(id: BrokerId, now: u64) -> bool {
-    (now + u64::from(id.0) * STEP).is_multiple_of(2 * SECOND)
 }
 
 impl World {
@@ -143,10 +115,11 @@ impl World {
         self.step_sickness().map_err(|it| self.explain(&it))
     }
 
-    /// Checks that every quarantine ends after the faults, and that every replica is in sync again.
-    pub(super) fn finish_quarantines(&mut self) -> Result<(), Violation> {
+    /// Checks that every election's wait, quarantine and job ends after the faults, and that every
+    /// replica is in sync again.
+    pub(super) fn finish_recovery(&mut self) -> Result<(), Violation> {
         if self.run(self.time.now + RELEASE_TIMEOUT, |it| {
-            it.sickness.has_recovered()
+            it.sickness.has_recovered() && it.moves.is_clean()
         })? {
             return Ok(());
         }
@@ -162,29 +135,40 @@ impl World {
         if self.plan.chaos && now >= self.sickness.next_incident {
             self.start_incident();
         }
-        self.run_brokers();
+        self.run_brokers()?;
         for node in 0..self.nodes.len() {
-            if let Some(command) = self.run_monitor(node)? {
-                self.propose(node, command, Reply::new(drop));
-            }
+            self.run_controller(node)?;
         }
         let controller = self.controller().map(|node| &self.nodes[node]);
-        let sickness = &mut self.sickness;
-        let monitor = controller
+        let Sickness {
+            deadlines,
+            image,
+            cluster,
+            held_until,
+            ..
+        } = &mut self.sickness;
+        let tenure = controller
             .filter(|it| it.paused_until.max(it.slow_disk_until) <= now && !it.stopping)
-            .and_then(|it| it.process.as_ref()?.monitor.as_ref())
-            .filter(|_| sickness.held_until.is_none());
-        let (deadlines, image) = (&mut sickness.deadlines, &sickness.image);
-        deadlines.observe_controller(monitor.map(|it| it.term), image, now);
+            .and_then(|it| it.process.as_ref()?.controller.tenure.as_ref())
+            .filter(|_| held_until.is_none());
+        deadlines.observe_controller(tenure.map(|it| it.term), image, now);
         deadlines.check_release(image, now)?;
-        deadlines.check_detection(image, &sickness.cluster, sickness.has_connection, now)
+        if cluster.has_outages {
+            deadlines.check_disks(image, cluster, now)
+        } else {
+            deadlines.check_detection(image, cluster, now)
+        }
     }
 
     fn replay_for_brokers(&mut self) -> Result<(), Violation> {
         while self.sickness.image.index() < self.history.last() {
             let Sickness { image, cluster, .. } = &mut self.sickness;
             let (before, index) = (image.clone(), image.index().next());
-            let Some(envelope) = self.history.take_command(index)? else {
+            let envelope = self.history.take_command(index)?;
+            if cluster.has_outages {
+                self.faults.job_copies += self.moves.replay(envelope.as_ref())?;
+            }
+            let Some(envelope) = envelope else {
                 advance(image, index).map_err(|it| it.to_string())?;
                 continue;
             };
@@ -195,7 +179,9 @@ impl World {
                 if let Change::PutPartition(new) = change
                     && let Some(old) = before.partition(new.topic_id, new.partition_id)
                 {
-                    cluster.follow(command, old, new, self.time.now)?;
+                    cluster.follow(command, image, [old, new], self.time.now)?;
+                    let is_compared = image.compares_logs() && new.is_unclean_successor_of(old);
+                    self.faults.compared_logs += u64::from(is_compared);
                 }
             }
             if let Command::SetQuarantine(set) = command {
@@ -217,6 +203,9 @@ impl World {
         let mut ids: Vec<_> = cluster.brokers.keys().copied().collect();
         ids.extend(image.quarantines().map(|(id, _)| id));
         let id = ids[rng.below(ids.len())];
+        if cluster.has_outages && rng.once_in(2) {
+            return self.start_outage(id, until);
+        }
         match (rng.below(12), controller, cluster.brokers.get_mut(&id)) {
             (0, Some(node), _) => {
                 self.kill(node);
@@ -238,6 +227,9 @@ impl World {
             (_, _, Some(broker)) if broker.health == Health::Well => {
                 let health = ILLNESSES[rng.below(ILLNESSES.len())];
                 (broker.health, broker.sick_since, broker.heals_at) = (health, now, until);
+                if health == Health::Down {
+                    cluster.crash(id, false, rng);
+                }
                 self.narrate(&format!(
                     "broker {id} is {health:?} until {} ms",
                     until / MS
@@ -247,23 +239,62 @@ impl World {
         }
     }
 
-    fn run_brokers(&mut self) {
+    fn start_outage(&mut self, id: BrokerId, until: u64) {
+        let now = self.time.now;
+        let Sickness {
+            rng,
+            cluster,
+            image,
+            ..
+        } = &mut self.sickness;
+        let what = match rng.below(6) {
+            0 | 1 => {
+                let mut targets = image.moving_partitions().flat_map(|row| new_replicas(row));
+                let id = targets.next().unwrap_or(id);
+                cluster.brokers.entry(id).or_default().full_until = until;
+                format!("the disk of broker {id} is full")
+            }
+            2 => {
+                let broker = cluster.brokers.entry(id).or_default();
+                if broker.health != Health::Well {
+                    return;
+                }
+                (broker.health, broker.sick_since, broker.heals_at) =
+                    (Health::Firewalled, now, until);
+                format!("broker {id} is firewalled")
+            }
+            kind => {
+                let mut ids: Vec<BrokerId> = cluster.brokers.keys().copied().collect();
+                ids.retain(|id| {
+                    cluster.brokers[id].health != Health::Down && (kind > 3 || rng.once_in(2))
+                });
+                for id in &ids {
+                    cluster.crash(*id, true, rng);
+                    let broker = cluster.brokers.entry(*id).or_default();
+                    broker.sick_since = now;
+                    broker.heals_at = rng.between(now, until);
+                }
+                format!("brokers {ids:?} are without power at most")
+            }
+        };
+        self.narrate(&format!("{what} until {} ms", until / MS));
+    }
+
+    fn run_brokers(&mut self) -> Result<(), Violation> {
         let (now, mut heartbeats) = (self.time.now, Vec::new());
         let mut commands = self.sickness.routine_commands(self.nodes.len(), now);
         let (rng, image) = (&mut self.sickness.rng, &self.sickness.image);
         let cluster = &mut self.sickness.cluster;
-        for (&id, broker) in &mut cluster.brokers {
-            broker.advance(id, image, now);
+        cluster.advance(image, now, rng)?;
+        for (&id, broker) in &cluster.brokers {
             if is_heartbeat_due(id, now) {
                 heartbeats.extend(broker.heartbeat(id, image));
                 commands.extend(broker.registration(id, now));
             }
         }
-        for row in image.partitions() {
-            commands.extend(cluster.replicate(image, row, now, rng));
-        }
+        commands.extend(cluster.replicate(image, now, rng)?);
         let Some(node) = self.controller() else {
-            return;
+            return Ok(());
         };
         for heartbeat in heartbeats {
             let input = DriverInput::Heartbeat(heartbeat, Reply::new(drop));
@@ -272,73 +303,41 @@ impl World {
         for command in commands {
             self.propose(node, command, Reply::new(drop));
         }
+        Ok(())
     }
 
-    fn run_monitor(&mut self, node: usize) -> Result<Option<Command>, Violation> {
-        let (now, is_current) = (self.time.now, self.controller() == Some(node));
+    fn run_controller(&mut self, node: usize) -> Result<(), Violation> {
+        let now = self.time.now;
+        let is_current = self.controller() == Some(node);
         let is_awake = self.nodes[node].paused_until <= now;
         let Some(process) = self.nodes[node].process.as_mut().filter(|_| is_awake) else {
-            return Ok(None);
+            return Ok(());
         };
-        let (status, view) = (process.driver.status(), &process.view.image);
-        let is_ready = status.is_leader() && process.view.last.term == status.term;
-        process
-            .monitor
-            .take_if(|it| !is_ready || it.term != status.term);
-        if !is_ready {
-            return Ok(None);
+        let around = Surroundings {
+            local: LocalState {
+                now: Duration::from_micros(now),
+                image: &process.view.image,
+                status: &process.driver.status(),
+            },
+            now,
+            cluster: &self.sickness.cluster,
+            is_current,
+        };
+        let decisions = process.controller.step(&around, &mut self.sickness.rng)?;
+        for session in decisions.crashed {
+            self.queue_driver(
+                node,
+                self.nodes[node].pid,
+                DriverInput::BrokerCrashed(session),
+            );
         }
-        let monitor = process.monitor.get_or_insert_default();
-        monitor.term = status.term;
-        let (rng, image) = (&mut self.sickness.rng, &self.sickness.image);
-        let cluster = &mut self.sickness.cluster;
-        for (id, broker) in &cluster.brokers {
-            if is_current && broker.health.responds() && is_heartbeat_due(*id, now) {
-                monitor.heartbeats.insert(*id, now);
-            }
-            // Brokers take different times to find a new controller, and leave a deposed one.
-            let odds = if monitor.fetched.contains_key(id) {
-                900
-            } else {
-                300
-            };
-            if is_current && broker.health.fetches_metadata() && rng.chance(odds) {
-                monitor.fetched.insert(*id, view.kafka_offset());
-            } else if is_current && broker.health.responds() && !broker.health.fetches_metadata() {
-                // It sends heartbeats to a controller from which it may never have fetched.
-                monitor.fetched.entry(*id).or_insert(0);
-            }
+        for command in decisions.commands {
+            self.propose(node, command, Reply::new(drop));
         }
-        for question in monitor.questions.extract_if(.., |_| rng.chance(900)) {
-            if self.sickness.has_connection && cluster.health(question.broker).responds() {
-                monitor
-                    .readings
-                    .push(cluster.respond(image, &question, now));
-            }
+        if self.params.outages {
+            self.take_job_turn(node);
         }
-        if Duration::from_micros(now) < monitor.stepped_at + TICK {
-            return Ok(None);
-        }
-        monitor.stepped_at = Duration::from_micros(now);
-        let contacts = monitor.contacts(now);
-        let mut decision = monitor.detector.step(&Observations {
-            now: monitor.stepped_at,
-            image: view,
-            mode: Mode::Act,
-            timeouts: Timeouts::new(SESSION_TIMEOUT),
-            is_frozen: process.hold.was_active(),
-            is_shutdown_delayed: status.is_shutdown_delayed,
-            contacts: &contacts,
-            readings: &std::mem::take(&mut monitor.readings),
-        });
-        let is_free = |broker| monitor.questions.iter().all(|it| it.broker != broker);
-        decision.questions.retain(|it| is_free(it.broker));
-        monitor.questions.extend(decision.questions);
-        monitor.findings = decision.findings;
-        if let Some(Command::SetQuarantine(set)) = &decision.command {
-            quarantine::check_proposal(set, view, cluster, now)?;
-        }
-        Ok(decision.command)
+        Ok(())
     }
 
     fn narrate(&mut self, what: &str) {
@@ -351,14 +350,17 @@ impl World {
         let Sickness {
             image,
             story,
-            has_connection,
+            cluster,
             ..
         } = &self.sickness;
-        let mut lines = vec![format!("{violation} (connection: {has_connection})")];
+        let mut lines = vec![format!(
+            "{violation} (connection: {})",
+            cluster.is_reachable
+        )];
         lines.extend_from_slice(&story[story.len().saturating_sub(10)..]);
         let processes = self.nodes.iter().filter_map(|it| it.process.as_ref());
-        let monitors = processes.filter_map(|it| it.monitor.as_ref());
-        lines.extend(monitors.map(|it| format!("{:?}, fetched {:?}", it.findings, it.fetched)));
+        let tenures = processes.filter_map(|it| it.controller.tenure.as_ref());
+        lines.extend(tenures.map(|it| format!("{:?}, fetched {:?}", it.findings, it.fetched)));
         for topic in image.topics() {
             let rows = image.partitions_of(topic.id);
             let rows: Vec<_> = rows
@@ -366,6 +368,7 @@ impl World {
                 .collect();
             lines.push(format!("{} (leader, ISR, ELR): {rows:?}", topic.name));
         }
+        lines.extend(image.jobs().unfinished().map(|job| format!("{job:?}")));
         lines.join("\n  ").replace("BrokerId", "")
     }
 }

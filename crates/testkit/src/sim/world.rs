@@ -55,7 +55,7 @@ pub(super) enum Event {
     Starvation(Option<usize>),
     /// The controllers take a step of a move job.
     Moves,
-    /// The brokers that can get sick take a step, and so do the stall detectors.
+    /// The brokers that can get sick take a step, and so do the controllers.
     Sickness,
     /// All links are restored.
     Heal,

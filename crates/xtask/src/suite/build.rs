@@ -12,7 +12,8 @@ use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata};
 /// The crates that the simulators spend their time in, with their optimisation levels. In the `dev`
 /// profile, these would add minutes to `cargo run` and `cargo test`. A profile of their own would
 /// compile every dependency again.
-const SIMULATED: [(&str, u8); 6] = [
+const SIMULATED: [(&str, u8); 7] = [
+    ("dmq-controller", 1),
     ("dmq-ids", 1),
     ("dmq-raft", 1),
     ("dmq-log", 3),

@@ -1,0 +1,329 @@
+//! Replicates one partition as Kafka does, and checks that it loses no acknowledged record.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use dmq_controller::stalls::Mark;
+use dmq_ids::Rng;
+use dmq_metadata::longest_log::LogEnd;
+use dmq_metadata::throttle::Side;
+use dmq_metadata::{
+    BrokerId, Command, Image, IsrMember, LeaderEpoch, LeaderRecovery, Partition, TopicRef,
+    UpdatePartition,
+};
+
+use super::log::Log;
+use super::{Brokers, ELECTION_WAIT, Health, LAG_MAX, RECORD_BYTES, STEP, minimum_isr};
+use crate::sim::history::Violation;
+use crate::sim::params::SECOND;
+
+/// The records that a healthy follower copies in one step.
+const FETCH_MAX: u64 = 1_000;
+
+#[derive(Debug, Default)]
+pub(super) struct SimPartition {
+    replicas: BTreeMap<BrokerId, Replica>,
+    /// The records that a producer with `acks=all` knows to be stored.
+    acknowledged: Log,
+    offline_since: u64,
+    /// Whether the guarantees allow the next leader to lack records that another replica has.
+    may_lose: bool,
+}
+
+#[derive(Debug)]
+struct Replica {
+    /// The partition as its broker knows it.
+    row: Arc<Partition>,
+    log: Log,
+    /// `None` unless it believes that it leads.
+    leadership: Option<Leadership>,
+    /// Whether it has copied records since its broker was fenced, which the guarantees except.
+    has_copied_while_fenced: bool,
+}
+
+#[derive(Debug)]
+struct Leadership {
+    epoch: LeaderEpoch,
+    since: u64,
+    high_watermark: u64,
+    followers: BTreeMap<BrokerId, Follower>,
+}
+
+/// What a leader knows from a follower's fetches.
+#[derive(Clone, Copy, Debug)]
+struct Follower {
+    end: u64,
+    fetched_at: u64,
+    caught_up_at: u64,
+}
+
+impl SimPartition {
+    /// Gives a running broker the committed row. It may then become the leader, or delete its log.
+    pub(super) fn learn(
+        &mut self,
+        id: BrokerId,
+        row: &Arc<Partition>,
+        now: u64,
+    ) -> Result<(), Violation> {
+        if !row.is_replica(id) {
+            self.replicas.remove(&id);
+            return Ok(());
+        }
+        let replica = self.replicas.entry(id).or_insert_with(|| Replica {
+            row: Arc::clone(row),
+            log: Log::default(),
+            leadership: None,
+            has_copied_while_fenced: false,
+        });
+        replica.row = Arc::clone(row);
+        replica
+            .leadership
+            .take_if(|it| it.epoch != row.leader_epoch);
+        if row.leader != Some(id) || replica.leadership.is_some() {
+            return Ok(());
+        }
+        let kept = replica.log.shared(&self.acknowledged);
+        replica.leadership = Some(Leadership {
+            epoch: row.leader_epoch,
+            since: now,
+            high_watermark: kept,
+            followers: BTreeMap::new(),
+        });
+        let has_more = |(other, it): &(&BrokerId, &Replica)| {
+            row.is_replica(**other)
+                && !it.has_copied_while_fenced
+                && it.log.shared(&self.acknowledged) > kept
+        };
+        if let Some((other, _)) = self
+            .replicas
+            .iter()
+            .find(has_more)
+            .filter(|_| !self.may_lose)
+        {
+            return Err(format!(
+                "acknowledged records were lost: broker {id} leads without those that broker \
+                 {other} has: {self:?}"
+            ));
+        }
+        self.acknowledged = self.acknowledged.prefix(kept);
+        self.may_lose = false;
+        Ok(())
+    }
+
+    /// Stops a broker's replica, which keeps a share of its log in parts per thousand.
+    pub(super) fn crash(&mut self, id: BrokerId, kept: u64) {
+        if let Some(replica) = self.replicas.get_mut(&id) {
+            replica.log = replica.log.prefix(replica.log.end() * kept / 1_000);
+            replica.leadership = None;
+        }
+    }
+
+    /// Lets each broker that believes it leads append `produced` records and serve its followers.
+    /// Returns the ISR changes that they propose.
+    pub(super) fn replicate(
+        &mut self,
+        image: &Image,
+        brokers: &Brokers,
+        produced: u64,
+        now: u64,
+        rng: &mut Rng,
+    ) -> Result<Vec<Command>, Violation> {
+        let mut proposals = Vec::new();
+        for id in brokers.keys() {
+            let Some(mut leader) = self.replicas.remove(id) else {
+                continue;
+            };
+            leader.has_copied_while_fenced &= image.broker(*id).is_some_and(|it| it.fenced);
+            if leader.leadership.is_some() && brokers[id].health.appends() {
+                // Below the minimum ISR, only producers with `acks=1` still write.
+                let is_writable = leader.row.isr.len() >= minimum_isr(image, &leader.row);
+                if is_writable || rng.once_in(20) {
+                    leader.log.append(leader.row.leader_epoch, produced);
+                }
+                if brokers[id].health.replicates() {
+                    self.serve_fetches(&mut leader, image, brokers, now, rng);
+                }
+                if is_writable {
+                    self.acknowledge(*id, &mut leader, image)?;
+                }
+                let proposal = leader.propose_isr(*id, image, now);
+                proposals.extend(proposal.filter(|_| brokers[id].health.responds()));
+            }
+            self.replicas.insert(*id, leader);
+        }
+        Ok(proposals)
+    }
+
+    fn serve_fetches(
+        &mut self,
+        leader: &mut Replica,
+        image: &Image,
+        brokers: &Brokers,
+        now: u64,
+        rng: &mut Rng,
+    ) {
+        let Some(leadership) = &mut leader.leadership else {
+            return;
+        };
+        for (&id, replica) in &mut self.replicas {
+            let health = brokers[&id].health;
+            let follows = replica.row.leader_epoch == leadership.epoch && leader.row.is_replica(id);
+            if !follows || !health.replicates() || !rng.chance(900) {
+                continue;
+            }
+            let is_throttled =
+                !leader.row.is_in_sync(id) && Side::Follower.lists(image, leader.row.key(), id);
+            let records = match Side::Follower.rate(image, id).filter(|_| is_throttled) {
+                _ if health == Health::Slow => 1,
+                Some(rate) => rate * STEP / SECOND / RECORD_BYTES,
+                None => FETCH_MAX,
+            };
+            let shared = replica.log.shared(&leader.log);
+            replica.log = leader.log.prefix(shared + records);
+            let end = replica.log.end();
+            replica.has_copied_while_fenced |=
+                end > shared && image.broker(id).is_some_and(|it| it.fenced);
+            let caught_up_at = match leadership.followers.get(&id) {
+                _ if end == leader.log.end() => now,
+                Some(before) => before.caught_up_at,
+                None => leadership.since,
+            };
+            let fetched_at = now;
+            leadership.followers.insert(
+                id,
+                Follower {
+                    end,
+                    fetched_at,
+                    caught_up_at,
+                },
+            );
+        }
+    }
+
+    /// Advances the high watermark to what the whole ISR has, as the leader knows it.
+    fn acknowledge(
+        &mut self,
+        id: BrokerId,
+        leader: &mut Replica,
+        image: &Image,
+    ) -> Result<(), Violation> {
+        let Some(leadership) = &mut leader.leadership else {
+            return Ok(());
+        };
+        let others = leader.row.isr.iter().filter(|it| **it != id);
+        let ends = others.map(|it| leadership.followers.get(it).map_or(0, |it| it.end));
+        let end = ends.fold(leader.log.end(), u64::min);
+        if end <= leadership.high_watermark {
+            return Ok(());
+        }
+        leadership.high_watermark = end;
+        let stored = leader.log.prefix(end);
+        if stored.contains(&self.acknowledged) {
+            self.acknowledged = stored;
+        } else if !self.acknowledged.contains(&stored) && !image.allows_unclean(leader.row.topic_id)
+        {
+            return Err(format!(
+                "two leaders acknowledged different records at one offset: {leader:?}, {self:?}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Follows a committed change, and checks that its running ISR members have every record.
+    pub(super) fn follow(
+        &mut self,
+        command: &Command,
+        image: &Image,
+        [old, new]: [&Arc<Partition>; 2],
+        brokers: &Brokers,
+        now: u64,
+    ) -> Result<(), Violation> {
+        let is_running = |id: &BrokerId| brokers[id].health != Health::Down;
+        if let Command::UpdatePartition(update) = command {
+            // A real leader has waited for a new member ever since it proposed the change.
+            for id in new.isr.iter().filter(|id| !old.is_in_sync(**id)) {
+                let replica = self.replicas.get_mut(id);
+                if let Some(replica) = replica.filter(|it| !it.log.contains(&self.acknowledged)) {
+                    replica.log = self.acknowledged.clone();
+                }
+            }
+            if is_running(&update.broker_id) {
+                self.learn(update.broker_id, new, now)?;
+            }
+        }
+        if old.leader.is_some() {
+            self.offline_since = now;
+        }
+        let allows_unclean = image.allows_unclean(new.topic_id);
+        let has_timed_out = now >= self.offline_since + ELECTION_WAIT;
+        self.may_lose |= allows_unclean
+            || (new.is_unclean_successor_of(old) && (has_timed_out || !image.compares_logs()));
+        let lacks_records = |id: &BrokerId| {
+            let replica = self.replicas.get(id);
+            is_running(id) && replica.is_some_and(|it| !it.log.contains(&self.acknowledged))
+        };
+        if new.recovery == LeaderRecovery::Recovered
+            && !allows_unclean
+            && new.isr.iter().any(lacks_records)
+        {
+            return Err(format!(
+                "an in-sync replica lacks acknowledged records after {command:?}: {new:?}, {self:?}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns `None` unless the broker knows the same leader epoch as the controller that asks.
+    pub(super) fn log_end(&self, id: BrokerId, epoch: LeaderEpoch) -> Option<LogEnd> {
+        let replica = self.replicas.get(&id)?;
+        (replica.row.leader_epoch == epoch).then(|| replica.log.log_end())
+    }
+
+    pub(super) fn offset(&self, id: BrokerId, epoch: LeaderEpoch, mark: Mark) -> Option<u64> {
+        let end = self.log_end(id, epoch)?;
+        match mark {
+            Mark::LogEnd => Some(end.offset),
+            Mark::HighWatermark => Some(self.replicas[&id].leadership.as_ref()?.high_watermark),
+        }
+    }
+
+    pub(super) fn bytes_on(&self, id: BrokerId) -> Option<u64> {
+        Some(self.replicas.get(&id)?.log.end() * RECORD_BYTES)
+    }
+}
+
+impl Replica {
+    fn propose_isr(&self, own: BrokerId, image: &Image, now: u64) -> Option<Command> {
+        let leadership = self.leadership.as_ref()?;
+        let row = &self.row;
+        let is_member = |id: &BrokerId| {
+            let follower = leadership.followers.get(id);
+            let caught_up_at = follower.map_or(leadership.since, |it| it.caught_up_at);
+            let has_just_caught_up =
+                follower.is_some_and(|it| it.fetched_at == now && it.end == self.log.end());
+            *id == own
+                || (row.is_in_sync(*id) && now < caught_up_at + LAG_MAX)
+                || (has_just_caught_up
+                    && image.is_active(*id)
+                    && row.recovery == LeaderRecovery::Recovered)
+        };
+        let isr: Vec<BrokerId> = row.replicas.iter().copied().filter(is_member).collect();
+        if isr == row.isr && row.recovery == LeaderRecovery::Recovered {
+            return None;
+        }
+        let member = |broker_id| IsrMember {
+            broker_id,
+            broker_epoch: image.broker(broker_id).map(|it| it.epoch),
+        };
+        Some(Command::UpdatePartition(UpdatePartition {
+            topic: TopicRef::Id(row.topic_id),
+            partition_id: row.partition_id,
+            broker_id: own,
+            broker_epoch: image.broker(own)?.epoch,
+            leader_epoch: row.leader_epoch,
+            partition_epoch: row.partition_epoch,
+            new_isr: isr.into_iter().map(member).collect(),
+            recovery: LeaderRecovery::Recovered,
+        }))
+    }
+}
