@@ -24,7 +24,7 @@ use dmq_replica::RequestError;
 pub use self::board::{Board, Wait};
 pub use self::rounds::Refresh;
 use self::rounds::{Rounds, Task, Turn};
-pub use self::writes::{Purpose, Staged, Writes, barrier, effect, rejected};
+pub use self::writes::{Purpose, Staged, WriteError, Writes, barrier, effect, rejected};
 use crate::LocalState;
 
 /// A fraction of the time between two samples of the copies.
@@ -134,7 +134,7 @@ impl Scheduler {
     pub fn finish(
         &mut self,
         purpose: Purpose,
-        result: Result<(), RequestError>,
+        result: Result<(), WriteError>,
         local: LocalState<'_>,
     ) {
         match (purpose, result) {
@@ -303,8 +303,8 @@ impl Scheduler {
     }
 
     /// Fails the job if no retry can get past `error`.
-    fn fail_if_lasting(&mut self, id: JobId, error: &RequestError, local: LocalState<'_>) {
-        if let RequestError::Rejected(rejection) = error
+    fn fail_if_lasting(&mut self, id: JobId, error: &WriteError, local: LocalState<'_>) {
+        if let WriteError::Request(RequestError::Rejected(rejection)) = error
             && let Some(job) = self.board.jobs(local.image).get(id)
             && let Some(command) = jobs::rejected(job, rejection)
         {
@@ -315,15 +315,15 @@ impl Scheduler {
         }
     }
 
-    fn retry(&mut self, task: Task, error: &RequestError, now: Duration) {
-        if writes::is_unexpected(error) {
+    fn retry(&mut self, task: Task, error: &WriteError, now: Duration) {
+        if error.is_unexpected() {
             self.rounds.delay(task, now);
         }
         self.report(task.job(), error, now);
     }
 
-    fn report(&mut self, job: Option<JobId>, error: &RequestError, now: Duration) {
-        if !writes::is_unexpected(error) {
+    fn report(&mut self, job: Option<JobId>, error: &WriteError, now: Duration) {
+        if !error.is_unexpected() {
             return;
         }
         if let Some(id) = job {

@@ -12,7 +12,7 @@ use dmq_rebalance::jobs;
 use dmq_rebalance::sizes::{Report, Snapshot, Space};
 use dmq_replica::RequestError;
 
-use super::{Action, Notice, Observations, Refresh, Scheduler, effect};
+use super::{Action, Notice, Observations, Refresh, Scheduler, WriteError, effect};
 use crate::fixtures::Node;
 
 const JOB: JobId = JobId(100);
@@ -81,8 +81,11 @@ impl Drain {
                 .commands
                 .into_iter()
                 .try_for_each(|it| self.commit(it));
-            self.scheduler
-                .finish(writes.purpose, result, self.node.local());
+            self.scheduler.finish(
+                writes.purpose,
+                result.map_err(WriteError::Request),
+                self.node.local(),
+            );
         }
         action
     }

@@ -6,6 +6,8 @@
 //! is still durable, in forms that a rollback understands. At level 8, the controller converts
 //! those forms to records, and replicates the jobs that it had in memory.
 
+use std::fmt;
+
 use dmq_metadata::moves::{JobId, Jobs};
 use dmq_metadata::{
     Command, EditMoveJob, Outcome, Principal, Rejection, RejectionCause, Reply, Transaction,
@@ -41,6 +43,34 @@ pub struct Staged {
     pub proposal: Option<Command>,
     /// The jobs in memory once the proposal has taken effect.
     pub(super) jobs: Option<Jobs>,
+}
+
+/// Why a write has not taken effect.
+#[derive(Debug)]
+pub enum WriteError {
+    Request(RequestError),
+    /// A bug or a disk failure.
+    Internal(String),
+}
+
+impl WriteError {
+    /// Whether it has another cause than a failover, a hold or a conflict.
+    pub(super) fn is_unexpected(&self) -> bool {
+        matches!(
+            self,
+            Self::Internal(_)
+                | Self::Request(RequestError::Rejected(_) | RequestError::TooLarge { .. })
+        )
+    }
+}
+
+impl fmt::Display for WriteError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Request(error) => error.fmt(f),
+            Self::Internal(error) => error.fmt(f),
+        }
+    }
 }
 
 impl Writes {
@@ -101,14 +131,6 @@ pub fn rejected(rejection: Rejection) -> RequestError {
         return outdated();
     }
     RequestError::Rejected(rejection)
-}
-
-/// Whether an error has another cause than a failover, a hold or a conflict.
-pub(super) fn is_unexpected(error: &RequestError) -> bool {
-    matches!(
-        error,
-        RequestError::Rejected(_) | RequestError::TooLarge { .. }
-    )
 }
 
 fn outdated() -> RequestError {

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use dmq_controller::LocalState;
-use dmq_controller::jobs::{Action, Notice, Observations, Purpose, Scheduler, barrier};
+use dmq_controller::jobs::{Action, Notice, Observations, Purpose, Scheduler, WriteError, barrier};
 use dmq_ids::{Rng, Term};
 use dmq_metadata::Command;
 use dmq_metadata::moves::JobId;
@@ -87,7 +87,8 @@ impl Runner {
             Some(Source::Barrier) | None => None,
         };
         if let Some(purpose) = failed {
-            self.scheduler.finish(purpose, result, local);
+            self.scheduler
+                .finish(purpose, result.map_err(WriteError::Request), local);
         }
     }
 

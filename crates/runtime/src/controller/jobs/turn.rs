@@ -2,7 +2,9 @@
 
 use dmq_api::rest::jobs::MoveEvent;
 use dmq_controller::LocalState;
-use dmq_controller::jobs::{Notice, Purpose, Scheduler, Writes, barrier, effect, rejected};
+use dmq_controller::jobs::{
+    Notice, Purpose, Scheduler, WriteError, Writes, barrier, effect, rejected,
+};
 use dmq_metadata::moves::JobId;
 use dmq_metadata::{Command, LogIndex, Principal, Term};
 use dmq_replica::RequestError;
@@ -96,15 +98,9 @@ impl<'a> Turn<'a> {
 
     pub(super) fn finish(&mut self, purpose: Purpose, result: Result<(), HandleError>) {
         let result = result.map_err(|error| match error {
-            HandleError::Refused(error) => error,
-            HandleError::Internal(error) => {
-                tracing::warn!(
-                    error,
-                    "failed to advance or clean up replica moves; retrying"
-                );
-                RequestError::Unavailable(error)
-            }
-            other => RequestError::Unavailable(other.to_string()),
+            HandleError::Refused(error) => WriteError::Request(error),
+            HandleError::Internal(error) => WriteError::Internal(error),
+            other => WriteError::Request(RequestError::Unavailable(other.to_string())),
         });
         let moment = Moment::of(&self.runner.handle);
         self.scheduler().finish(purpose, result, moment.local());
