@@ -32,7 +32,7 @@ pub const BACKOFF: Duration = Duration::from_millis(500);
 
 /// How a node connects to the brokers.
 #[derive(Clone, Copy, Debug)]
-pub struct BrokerConnection {
+pub struct ConnectionSettings {
     /// Whether the node chooses the listener itself, so that no user expects it to work.
     pub is_automatic: bool,
     /// Whether there is a listener to try. It may still turn out to be unreachable.
@@ -81,7 +81,7 @@ impl Elections {
     pub fn start_round(
         &mut self,
         local: LocalState<'_>,
-        connection: Option<BrokerConnection>,
+        connection: Option<ConnectionSettings>,
     ) -> Probe {
         let LocalState { now, image, status } = local;
         let is_supported =
@@ -148,7 +148,7 @@ impl Elections {
         &mut self,
         local: LocalState<'_>,
         term: Term,
-        connection: BrokerConnection,
+        connection: ConnectionSettings,
     ) -> Questions {
         if self.electing.take_if(|it| it.term != term).is_some() {
             self.elector.restart();

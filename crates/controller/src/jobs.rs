@@ -22,7 +22,7 @@ use dmq_rebalance::sizes::Snapshot;
 use dmq_replica::RequestError;
 
 pub use self::board::{Board, Wait};
-pub use self::rounds::Refresh;
+pub use self::rounds::{Pause, Refresh};
 use self::rounds::{Rounds, Task, Turn};
 pub use self::writes::{Purpose, Staged, WriteError, Writes, barrier, effect, rejected};
 use crate::LocalState;
@@ -48,8 +48,7 @@ pub struct Observations<'a> {
 pub enum Action {
     /// Take the next turn.
     Continue,
-    /// Take the next turn after this time, or after a call to the scheduler.
-    Wait(Duration),
+    Wait(Pause),
     /// Ask the brokers for sizes while the turns go on, and then call [`Scheduler::refreshed`].
     Refresh(Refresh),
     /// Store the result of [`jobs::plan_again`], and then call [`Scheduler::end_planning`].
@@ -77,6 +76,8 @@ pub struct Scheduler {
     reconciler: Reconciler,
     /// What remains to be done in this turn.
     backlog: VecDeque<Pending>,
+    /// The task whose step is being decided.
+    deciding: Option<Task>,
     /// The job that is getting a new plan, and takes no step meanwhile.
     planning: Option<JobId>,
     /// `None` until the turn after a check, so that a slow one cannot starve the steps.
@@ -110,11 +111,30 @@ impl Scheduler {
             return Action::Continue;
         }
         match self.rounds.next(self.board.jobs(local.image), local) {
-            Turn::Take(Task::Job(id)) => self.step_job(id, seen),
-            Turn::Take(Task::CleanUp) => self.clean_up(local),
+            Turn::Take(task) => {
+                self.deciding = Some(task);
+                let action = match task {
+                    Task::Job(id) => self.step_job(id, seen),
+                    Task::CleanUp => self.clean_up(local),
+                };
+                self.deciding = None;
+                action
+            }
             Turn::Refresh(refresh) => Action::Refresh(refresh),
-            Turn::Wait(time) => Action::Wait(time),
+            Turn::Wait(mut pause) => {
+                if local.image.counts().moving_partitions > 0 {
+                    let next_guard = self.next_guard.get_or_insert(local.now + GUARD_INTERVAL);
+                    pause.time = pause.time.min(next_guard.saturating_sub(local.now));
+                }
+                Action::Wait(pause)
+            }
         }
+    }
+
+    /// Reports that a step has panicked. Only its own task is delayed.
+    pub fn recover(&mut self, error: String, now: Duration) {
+        let task = self.deciding.take().unwrap_or(Task::CleanUp);
+        self.retry(task, &WriteError::Internal(error), now);
     }
 
     /// Returns the turn's next writes. Report their result to [`Self::finish`].
@@ -138,11 +158,20 @@ impl Scheduler {
         local: LocalState<'_>,
     ) {
         match (purpose, result) {
-            (Purpose::Step(id) | Purpose::Failure(id), Ok(())) => {
+            (Purpose::Step(id) | Purpose::Plan(id) | Purpose::Failure(id), Ok(())) => {
                 self.rounds.hurry();
                 self.report_end(id, local.image);
             }
-            (Purpose::Step(id), Err(error)) => self.fail_if_lasting(id, &error, local),
+            (Purpose::Step(id), Err(error)) => {
+                if !self.fail_if_lasting(id, &error, local.image) {
+                    self.retry(Task::Job(id), &error, local.now);
+                }
+            }
+            (Purpose::Plan(id), Err(error)) => {
+                if !self.fail_if_lasting(id, &error, local.image) {
+                    self.report(Some(id), &error, local.now);
+                }
+            }
             (Purpose::Failure(id), Err(error)) => self.retry(Task::Job(id), &error, local.now),
             (Purpose::CleanUp, Ok(())) => self.rounds.hurry(),
             (Purpose::CleanUp, Err(error)) => self.retry(Task::CleanUp, &error, local.now),
@@ -270,11 +299,13 @@ impl Scheduler {
     /// share a turn, so that no step delays them or changes what they assume.
     fn guard_disks(&mut self, seen: Observations<'_>) {
         let LocalState { now, image, .. } = seen.local;
-        let is_due = now >= *self.next_guard.get_or_insert(now + GUARD_INTERVAL);
-        if !is_due || seen.samples.reports.is_empty() {
+        if now < *self.next_guard.get_or_insert(now + GUARD_INTERVAL) {
             return;
         }
         self.next_guard = None;
+        if seen.samples.reports.is_empty() {
+            return;
+        }
         let jobs = self.board.jobs(image);
         for overflow in overflowing(image, seen.samples, |key| jobs.running(key).is_some()) {
             let image = Box::new(image.clone());
@@ -302,17 +333,17 @@ impl Scheduler {
         }
     }
 
-    /// Fails the job if no retry can get past `error`.
-    fn fail_if_lasting(&mut self, id: JobId, error: &WriteError, local: LocalState<'_>) {
+    /// Fails the job if no retry can get past `error`, and returns whether it does.
+    fn fail_if_lasting(&mut self, id: JobId, error: &WriteError, image: &Image) -> bool {
         if let WriteError::Request(RequestError::Rejected(rejection)) = error
-            && let Some(job) = self.board.jobs(local.image).get(id)
+            && let Some(job) = self.board.jobs(image).get(id)
             && let Some(command) = jobs::rejected(job, rejection)
         {
             let writes = Writes::one(job.spec.owner.clone(), command, Purpose::Failure(id));
             self.backlog.push_front(Pending::Writes(writes));
-        } else {
-            self.retry(Task::Job(id), error, local.now);
+            return true;
         }
+        false
     }
 
     fn retry(&mut self, task: Task, error: &WriteError, now: Duration) {

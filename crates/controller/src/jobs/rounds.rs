@@ -31,6 +31,14 @@ pub enum Refresh {
     Recent,
 }
 
+/// The time until the next turn, unless the caller wakes the scheduler or has refreshed its sizes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pause {
+    pub time: Duration,
+    /// Whether a new log entry ends it too.
+    pub ends_on_change: bool,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Task {
     Job(JobId),
@@ -40,7 +48,7 @@ pub(super) enum Task {
 pub(super) enum Turn {
     Take(Task),
     Refresh(Refresh),
-    Wait(Duration),
+    Wait(Pause),
 }
 
 #[derive(Debug, Default)]
@@ -87,6 +95,13 @@ impl Rounds {
             Some(_) => BUSY_INTERVAL,
             None => IDLE_INTERVAL,
         };
+        let wait = |until: Duration, ends_on_change| {
+            let time = until.saturating_sub(now);
+            Turn::Wait(Pause {
+                time,
+                ends_on_change,
+            })
+        };
         loop {
             self.phase = match self.phase {
                 Phase::Due => {
@@ -105,7 +120,9 @@ impl Rounds {
                     Phase::Resting { until: now + rest }
                 }
                 Phase::Resting { until } if self.has_rested(until, local) => Phase::Due,
-                Phase::Resting { .. } | Phase::Refreshing => return Turn::Wait(interval),
+                Phase::Resting { until } if now < until => return wait(until, false),
+                Phase::Resting { until } => return wait(until + TICK, true),
+                Phase::Refreshing => return wait(now + TICK, false),
             };
         }
     }

@@ -95,7 +95,7 @@ impl Drain {
         while self.node.now < end {
             match self.turn() {
                 Action::Continue => {}
-                Action::Wait(time) => self.node.now += time,
+                Action::Wait(pause) => self.node.now += pause.time,
                 Action::Refresh(_) => self.scheduler.refreshed(self.node.now),
                 Action::Plan(job) => unreachable!("{job:?} needs no other plan"),
             }
@@ -162,6 +162,29 @@ fn disk_guard_waits_for_a_hold_but_not_for_sizes_or_a_plan() {
         matches!(notices[..], [Notice::Reverted(Some(JOB), _)]),
         "{notices:?}"
     );
+}
+
+#[test]
+fn waiting_job_is_not_polled_but_its_copies_are_guarded() {
+    let longest_pause = |drain: &mut Drain| {
+        let mut longest = Duration::ZERO;
+        for _ in 0..20 {
+            match drain.turn() {
+                Action::Wait(pause) => {
+                    drain.node.now += pause.time;
+                    longest = longest.max(pause.time);
+                }
+                _ => drain.scheduler.refreshed(drain.node.now),
+            }
+        }
+        longest
+    };
+    let mut drain = Drain::at(FeatureLevel::MAX);
+    drain.scheduler.start_planning(JOB);
+    assert_eq!(longest_pause(&mut drain), Duration::from_secs(1));
+    drain.scheduler.end_planning();
+    drain.run_for(2);
+    assert_eq!(longest_pause(&mut drain), super::GUARD_INTERVAL);
 }
 
 #[test]

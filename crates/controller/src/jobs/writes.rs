@@ -25,8 +25,9 @@ pub struct Writes {
 
 #[derive(Debug)]
 pub enum Purpose {
-    /// A job's step or new plan.
     Step(JobId),
+    /// Stores a job's new plan. The caller has its own backoff for that.
+    Plan(JobId),
     /// Fails a job whose step can never succeed.
     Failure(JobId),
     CleanUp,

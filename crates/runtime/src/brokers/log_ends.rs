@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use dmq_controller::elections::{BrokerConnection, Found, Questions};
+use dmq_controller::elections::{ConnectionSettings, Found, Questions};
 use dmq_kafka::client::advice::grant_on_topics;
 use dmq_kafka::client::discovery;
 use dmq_kafka::client::log_ends::Inquiry;
@@ -45,8 +45,8 @@ impl LogEndClient {
         !self.is_automatic() || discovery::any_listener(image, has_certificate).is_some()
     }
 
-    pub(crate) fn connection(&self, image: &Image) -> BrokerConnection {
-        BrokerConnection {
+    pub(crate) fn connection(&self, image: &Image) -> ConnectionSettings {
+        ConnectionSettings {
             is_automatic: self.is_automatic(),
             has_listener: self.has_listener(image),
             election_wait: self.client.config.election_wait,

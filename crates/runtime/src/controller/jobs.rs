@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use dmq_api::rest::jobs::MoveEvent;
 use dmq_controller::jobs::{
-    Action, Board, Observations, Purpose, Refresh, Scheduler, barrier, rejected,
+    Action, Board, Observations, Pause, Purpose, Refresh, Scheduler, barrier, rejected,
 };
 use dmq_metadata::moves::{JobId, JobSpec, Jobs, MoveJob};
 use dmq_metadata::{Command, Image, Principal, Rejection, Term};
@@ -26,7 +26,11 @@ use crate::handle::{Handle, HandleError};
 
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The backoff after a plan that was not stored, or after a decision that has panicked.
+const SHORT_PAUSE: Pause = Pause {
+    time: POLL_INTERVAL,
+    ends_on_change: false,
+};
+/// The backoff after a plan that was not stored.
 const BACKOFF: Duration = Duration::from_secs(1);
 
 /// Below feature level 8, a write must be awaited to the end, or the job in memory misses its edit.
@@ -174,17 +178,24 @@ impl JobRunner {
 
     async fn schedule(self: Arc<Self>, term: Term) {
         let mut refreshes = JoinSet::new();
+        let mut statuses = self.handle.watch_status();
         loop {
-            let wait = match self.step(term, &mut refreshes).await {
+            let applied = self.handle.status().applied;
+            let pause = match self.step(term, &mut refreshes).await {
                 Ok(None) => continue,
-                Ok(Some(wait)) => wait,
+                Ok(Some(pause)) => pause,
                 Err(error) => {
-                    tracing::warn!(%error, "failed to advance or clean up replica moves; retrying");
-                    BACKOFF
+                    self.turn()
+                        .await
+                        .scheduler()
+                        .recover(error.to_string(), uptime());
+                    SHORT_PAUSE
                 }
             };
+            let changed = async { statuses.wait_for(|it| it.applied != applied).await.is_ok() };
             tokio::select! {
-                () = sleep(wait) => {}
+                () = sleep(pause.time) => {}
+                true = changed, if pause.ends_on_change => {}
                 () = self.wake.notified() => self.turn().await.scheduler().wake(),
                 Some(_) = refreshes.join_next() => self.turn().await.scheduler().refreshed(uptime()),
             }
@@ -196,10 +207,10 @@ impl JobRunner {
         self: &Arc<Self>,
         term: Term,
         refreshes: &mut JoinSet<()>,
-    ) -> Result<Option<Duration>, HandleError> {
+    ) -> Result<Option<Pause>, HandleError> {
         let turn = self.turn().await;
         if turn.term() != Some(term) {
-            return Ok(Some(POLL_INTERVAL));
+            return Ok(Some(SHORT_PAUSE));
         }
         let planner = Arc::clone(&self.planner).try_lock_owned().ok();
         let may_plan = planner.is_some();
@@ -217,7 +228,7 @@ impl JobRunner {
         turn.commit_backlog().await;
         match action {
             Action::Continue => {}
-            Action::Wait(time) => return Ok(Some(time)),
+            Action::Wait(pause) => return Ok(Some(pause)),
             Action::Refresh(refresh) => drop(refreshes.spawn(Arc::clone(self).refresh(refresh))),
             Action::Plan(job) => drop(tokio::spawn(Arc::clone(self).plan(term, *job, planner))),
         }
@@ -240,7 +251,7 @@ impl JobRunner {
         job: MoveJob,
         _planner: Option<OwnedMutexGuard<()>>,
     ) {
-        let purpose = Purpose::Step(job.id);
+        let purpose = Purpose::Plan(job.id);
         let owner = job.spec.owner.clone();
         let sizes = self.brokers.fresh_sizes().await;
         let writes = self.observe(sizes, move |it| jobs::plan_again(&job, it));
@@ -248,9 +259,11 @@ impl JobRunner {
         if let Err(error) = stored.await {
             let mut turn = self.turn().await;
             turn.finish(purpose, Err(error));
-            turn.commit_backlog().await;
+            let has_failed_job = turn.commit_backlog().await;
             drop(turn);
-            sleep(BACKOFF).await;
+            if !has_failed_job {
+                sleep(BACKOFF).await;
+            }
         }
         self.end_planning().await;
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use dmq_controller::balancer::{self, Balancer};
 use dmq_controller::crashes::{ConnectionId, CrashDetector, ProbeOutcome, ports_of};
-use dmq_controller::elections::{BrokerConnection, Elections, Found, Probe, SHORT_WAIT};
+use dmq_controller::elections::{ConnectionSettings, Elections, Found, Probe, SHORT_WAIT};
 use dmq_controller::stalls::{
     self, Contacts, Finding, Mode, Observations, Question, Reading, StallDetector, Timeouts,
 };
@@ -186,7 +186,7 @@ impl Controller {
             self.next_round = local.now + self.elections.interval(local.image);
             return commands;
         }
-        let connection = around.cluster.is_reachable.then_some(BrokerConnection {
+        let connection = around.cluster.is_reachable.then_some(ConnectionSettings {
             is_automatic: false,
             has_listener: true,
             election_wait: Duration::from_micros(ELECTION_WAIT),

@@ -83,7 +83,7 @@ impl Runner {
         self.needs_barrier = matches!(result, Err(RequestError::OutcomeUnknown));
         let failed = match self.in_flight.take().filter(|_| result.is_err()) {
             Some(Source::Turn) => self.turn.take().map(|(purpose, _)| purpose),
-            Some(Source::Plan) => self.end_plan().map(Purpose::Step),
+            Some(Source::Plan) => self.end_plan().map(Purpose::Plan),
             Some(Source::Barrier) | None => None,
         };
         if let Some(purpose) = failed {

@@ -5,10 +5,10 @@ use std::time::Duration;
 use dmq_raft::Role;
 
 use super::{Scene, TIMEOUT, compare, end};
-use crate::elections::{BrokerConnection, Elections, Found, Probe};
+use crate::elections::{ConnectionSettings, Elections, Found, Probe};
 use crate::fixtures::Node;
 
-const CONNECTION: BrokerConnection = BrokerConnection {
+const CONNECTION: ConnectionSettings = ConnectionSettings {
     is_automatic: false,
     has_listener: true,
     election_wait: Duration::from_secs(TIMEOUT),

@@ -60,8 +60,9 @@ impl<'a> Turn<'a> {
         Ok((Self { runner, state }, decision))
     }
 
-    /// Commits all that the scheduler has decided.
-    pub(super) async fn commit_backlog(&mut self) {
+    /// Commits all that the scheduler has decided, and returns whether any of it has succeeded.
+    pub(super) async fn commit_backlog(&mut self) -> bool {
+        let mut has_written = false;
         while let Some(writes) = self.next_writes() {
             let committed = async {
                 for command in writes.commands {
@@ -70,8 +71,10 @@ impl<'a> Turn<'a> {
                 Ok(())
             };
             let result = committed.await;
+            has_written |= result.is_ok();
             self.finish(writes.purpose, result);
         }
+        has_written
     }
 
     pub(super) async fn commit(
