@@ -1,6 +1,6 @@
 //! Replicates one partition as Kafka does, and checks that it loses no acknowledged record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dmq_controller::stalls::Mark;
@@ -19,6 +19,8 @@ use crate::sim::params::SECOND;
 
 /// The records that a healthy follower copies in one step.
 const FETCH_MAX: u64 = 1_000;
+/// How long it can take to ask a replica that has returned, and to commit an election.
+const REPORT_TIME: u64 = 20 * SECOND;
 
 #[derive(Debug, Default)]
 pub(super) struct SimPartition {
@@ -26,8 +28,8 @@ pub(super) struct SimPartition {
     /// The records that a producer with `acks=all` knows to be stored.
     acknowledged: Log,
     offline_since: u64,
-    /// Whether the guarantees allow the next leader to lack records that another replica has.
-    may_lose: bool,
+    /// The replicas whose records the guarantees allow the next leader to lack.
+    excused: BTreeSet<BrokerId>,
 }
 
 #[derive(Debug)]
@@ -39,6 +41,10 @@ struct Replica {
     leadership: Option<Leadership>,
     /// Whether it has copied records since its broker was fenced, which the guarantees except.
     has_copied_while_fenced: bool,
+    /// Whether it has crashed since it last caught up with a leader.
+    has_crashed: bool,
+    /// When it was last unable to report its log.
+    absent_at: u64,
 }
 
 #[derive(Debug)]
@@ -74,6 +80,8 @@ impl SimPartition {
             log: Log::default(),
             leadership: None,
             has_copied_while_fenced: false,
+            has_crashed: false,
+            absent_at: now,
         });
         replica.row = Arc::clone(row);
         replica
@@ -92,21 +100,17 @@ impl SimPartition {
         let has_more = |(other, it): &(&BrokerId, &Replica)| {
             row.is_replica(**other)
                 && !it.has_copied_while_fenced
+                && !self.excused.contains(*other)
                 && it.log.shared(&self.acknowledged) > kept
         };
-        if let Some((other, _)) = self
-            .replicas
-            .iter()
-            .find(has_more)
-            .filter(|_| !self.may_lose)
-        {
+        if let Some((other, _)) = self.replicas.iter().find(has_more) {
             return Err(format!(
                 "acknowledged records were lost: broker {id} leads without those that broker \
                  {other} has: {self:?}"
             ));
         }
         self.acknowledged = self.acknowledged.prefix(kept);
-        self.may_lose = false;
+        self.excused.clear();
         Ok(())
     }
 
@@ -115,6 +119,7 @@ impl SimPartition {
         if let Some(replica) = self.replicas.get_mut(&id) {
             replica.log = replica.log.prefix(replica.log.end() * kept / 1_000);
             replica.leadership = None;
+            replica.has_crashed = true;
         }
     }
 
@@ -134,6 +139,9 @@ impl SimPartition {
                 continue;
             };
             leader.has_copied_while_fenced &= image.broker(*id).is_some_and(|it| it.fenced);
+            if !brokers[id].health.fetches_metadata() || !image.is_running(*id) {
+                leader.absent_at = now;
+            }
             if leader.leadership.is_some() && brokers[id].health.appends() {
                 // Below the minimum ISR, only producers with `acks=1` still write.
                 let is_writable = leader.row.isr.len() >= minimum_isr(image, &leader.row);
@@ -181,6 +189,7 @@ impl SimPartition {
             let shared = replica.log.shared(&leader.log);
             replica.log = leader.log.prefix(shared + records);
             let end = replica.log.end();
+            replica.has_crashed &= end < leader.log.end();
             replica.has_copied_while_fenced |=
                 end > shared && image.broker(id).is_some_and(|it| it.fenced);
             let caught_up_at = match leadership.followers.get(&id) {
@@ -242,7 +251,7 @@ impl SimPartition {
         if let Command::UpdatePartition(update) = command {
             // A real leader has waited for a new member ever since it proposed the change.
             for id in new.isr.iter().filter(|id| !old.is_in_sync(**id)) {
-                let replica = self.replicas.get_mut(id);
+                let replica = self.replicas.get_mut(id).filter(|it| !it.has_crashed);
                 if let Some(replica) = replica.filter(|it| !it.log.contains(&self.acknowledged)) {
                     replica.log = self.acknowledged.clone();
                 }
@@ -256,8 +265,16 @@ impl SimPartition {
         }
         let allows_unclean = image.allows_unclean(new.topic_id);
         let has_timed_out = now >= self.offline_since + ELECTION_WAIT;
-        self.may_lose |= allows_unclean
-            || (new.is_unclean_successor_of(old) && (has_timed_out || !image.compares_logs()));
+        let is_unclean = new.is_unclean_successor_of(old);
+        for (&id, replica) in &self.replicas {
+            // An eligible replica is awaited without limit.
+            let is_given_up = has_timed_out
+                && now < replica.absent_at + REPORT_TIME
+                && !old.has_committed_records(id);
+            if allows_unclean || (is_unclean && (is_given_up || !image.compares_logs())) {
+                self.excused.insert(id);
+            }
+        }
         let lacks_records = |id: &BrokerId| {
             let replica = self.replicas.get(id);
             is_running(id) && replica.is_some_and(|it| !it.log.contains(&self.acknowledged))
