@@ -21,7 +21,7 @@ const QUICK_FIRST: [&str; 11] = [
     "raft",
     "metadata",
     "rebalance",
-    "detector",
+    "controller",
     "replica",
     "log",
     "store",
