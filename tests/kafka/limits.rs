@@ -454,13 +454,17 @@ async fn brokers_command_overtakes_large_rest_writes() -> anyhow::Result<()> {
     let controller = quorum.controller().await?;
     let rest = quorum.rest(controller)?;
     let (broker, epoch) = start_fake_brokers(&rest).await?[0];
+    let allocation = json!({"brokerId": broker, "brokerEpoch": epoch});
     let appended = async || -> anyhow::Result<u64> {
         let text = rest.send(Method::GET, "/metrics", None, &[]).await?.text;
         let mut lines = text.lines();
-        let count = lines.find_map(|line| line.strip_prefix("dmq_raft_proposals_total "));
-        Ok(count.context("no such metric")?.parse()?)
+        let index = lines.find_map(|line| line.strip_prefix("dmq_raft_log_end_index "));
+        Ok(index.context("no such metric")?.parse()?)
     };
-    let before = appended().await?;
+    // Only this test's entries may follow. The metric lags, so it cannot give their start.
+    quorum.registered().await?;
+    let last = rest.post("/producer-ids", &allocation).await?;
+    let before = last.success()?.index()?;
     let post = |path: &'static str, body: Value| {
         let rest = rest.clone();
         tokio::spawn(async move { rest.post(path, &body).await?.success()?.index() })
@@ -477,10 +481,7 @@ async fn brokers_command_overtakes_large_rest_writes() -> anyhow::Result<()> {
         post("/topics?ack=applied", topic)
     });
     await_appended(2).await?;
-    let ids = post(
-        "/producer-ids",
-        json!({"brokerId": broker, "brokerEpoch": epoch}),
-    );
+    let ids = post("/producer-ids", allocation);
     await_appended(3).await?;
     for id in quorum.others(controller) {
         quorum.node(id)?.resume()?;
