@@ -8,7 +8,6 @@ mod denials;
 mod fetch;
 mod frames;
 mod heartbeats;
-mod holds;
 mod lanes;
 mod login;
 mod quorum;

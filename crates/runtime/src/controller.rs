@@ -8,6 +8,7 @@ mod activity;
 pub mod balancer;
 pub mod broker_configs;
 mod crashes;
+mod holds;
 pub mod jobs;
 pub mod kafka;
 pub mod longest_log;
@@ -63,7 +64,7 @@ impl Controller {
     /// Starts the tasks, on every node. Those that only write run on the current runtime.
     ///
     /// Those that ask the brokers run on `clients`, so that large responses cannot delay peers or
-    /// heartbeats. The crash detector runs on `kafka`, with the listener whose connections it judges.
+    /// heartbeats. Those that judge the listener's connections and fetches run with it, on `kafka`.
     pub fn spawn(
         &self,
         config: &Config,
@@ -91,6 +92,9 @@ impl Controller {
         if listener.fences_crashed_brokers {
             tasks.push(runtime.spawn(crashes::run(self.clone(), listener.endpoint.clone())));
         }
+        let activity = Arc::clone(&self.activity);
+        let store = move |tenure| holds::run(tenure, Arc::clone(&activity));
+        tasks.push(runtime.spawn(Tenure::each(handle(), store)));
         let controller = self.clone();
         let mode = listener.quarantine;
         let session_timeout = config.broker_session_timeout;

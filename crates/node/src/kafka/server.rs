@@ -15,11 +15,11 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::Kafka;
 use super::connection::Port;
 use super::lanes::Lanes;
 use super::login::Authentication;
 use super::service::Service;
-use super::{Kafka, holds};
 
 /// A broker opens about six connections.
 const CONNECTIONS_MAX: usize = 8_192;
@@ -63,7 +63,6 @@ pub(crate) async fn serve(
     };
     let mut tasks = JoinSet::new();
     tasks.spawn(upkeep(service.clone()));
-    tasks.spawn(holds::store(service.clone()));
     let port = Arc::new(Port::new(service, authentication));
     let limit = connections_max().min(budget / CONNECTION_BYTES);
     let mut slots = Slots::new(limit);

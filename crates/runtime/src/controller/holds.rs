@@ -1,37 +1,37 @@
 //! Stores the holds that fetches have revealed, so that they outlive this leader.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use dmq_metadata::kafka::HOLDS_MAX;
 use dmq_metadata::{Command, FeatureLevel, UpdateKafkaHolds};
-use dmq_runtime::handle::CommandRequest;
 
-use super::service::Service;
+use super::{Activity, Tenure};
 
 /// Also how long a new or unchecked broker waits for its snapshot.
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// Runs forever. A command that fails is still due at the next check.
-pub(super) async fn store(service: Service) {
+/// A command that fails is still due at the next check.
+pub(super) async fn run(tenure: Tenure, activity: Arc<Activity>) {
     loop {
         tokio::time::sleep(INTERVAL).await;
-        if let Some(update) = due(&service) {
-            let request = CommandRequest::own(Command::UpdateKafkaHolds(update));
-            if let Err(error) = service.handle.propose(request).await {
-                tracing::debug!(%error, "failed to store the held Kafka brokers; retrying");
-            }
+        if let Some(update) = due(&tenure, &activity)
+            && let Err(error) = tenure.commit(Command::UpdateKafkaHolds(update)).await
+        {
+            tracing::debug!(%error, "failed to store the held Kafka brokers; retrying");
         }
     }
 }
 
-fn due(service: &Service) -> Option<UpdateKafkaHolds> {
-    let (view, quorum) = service.state();
+fn due(tenure: &Tenure, activity: &Activity) -> Option<UpdateKafkaHolds> {
+    let view = tenure.handle.view();
     let image = &view.image;
-    if !quorum.is_caught_up || image.feature_level() < FeatureLevel::STORED_HOLDS {
+    if image.feature_level() < FeatureLevel::STORED_HOLDS {
         return None;
     }
-    let (mut positions, now) = (service.kafka.positions(), Instant::now());
-    positions.enter(quorum.term, now).then_some(())?;
+    let now = Instant::now();
+    let mut positions = activity.positions();
+    positions.enter(tenure.term, now).then_some(())?;
     let is_lost = |offset| image.is_lost_offset(offset);
     let holds = positions.revise(image.holds(), is_lost, now);
     let unchecked = image.unchecked_brokers().iter().copied();
