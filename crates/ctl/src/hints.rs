@@ -104,7 +104,9 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
         {
             "Run `dmqctl configs set brokers default delete.topic.enable=true` to allow it."
         }
-        "CONFLICT" if problem.detail.contains("job") => "Run `jobs list` to see the jobs.",
+        "CONFLICT" if problem.field.as_deref() == Some("state") => {
+            "Run `jobs list` to see the jobs."
+        }
         "CONFLICT" | "NOT_CAUGHT_UP" => {
             "Run `dmqctl quorum members` to see which voters are up and caught up."
         }

@@ -29,6 +29,8 @@ pub enum RejectionCause {
     FencedBrokers,
     /// A job has changed since the revision on which the edit is based.
     StaleJobRevision,
+    /// A job cannot be changed in this way in its current state.
+    JobState,
     /// The metadata would exceed the state budget.
     StateBudget,
 }

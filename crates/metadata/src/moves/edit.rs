@@ -148,7 +148,7 @@ impl Jobs {
         }
         if job.state.is_finished() {
             if !job.pages.is_empty() || !job.running.is_empty() {
-                return invalid("state", job.state.as_str(), "the job still has moves");
+                return invalid_state(job.state, "the job still has moves");
             }
             rows.extend(self.prune());
         }
@@ -243,14 +243,10 @@ impl MoveJob {
                 .map_err(|it| it.due_to(RejectionCause::StaleJobRevision));
         }
         if self.state.is_finished() {
-            return invalid("state", self.state.as_str(), "the job has finished");
+            return invalid_state(self.state, "the job has finished");
         }
         if self.state == Cancelling && matches!(edit.state, Some(Running | Paused)) {
-            return invalid(
-                "state",
-                self.state.as_str(),
-                "wait until the job has finished",
-            );
+            return invalid_state(self.state, "wait until the job has finished");
         }
         self.revision += 1;
         self.updated_at = now;
@@ -312,6 +308,10 @@ impl MoveJob {
         }
         touched.into_iter().map(|it| self.running_row(it)).collect()
     }
+}
+
+fn invalid_state<T>(state: JobState, rule: &str) -> Result<T, Rejection> {
+    invalid("state", state.as_str(), rule).map_err(|it| it.due_to(RejectionCause::JobState))
 }
 
 fn invalid<T>(field: &str, value: impl Display, rule: &str) -> Result<T, Rejection> {

@@ -17,10 +17,12 @@ use dmq_api::status::Code;
 use dmq_metadata::moves::{self, CheckKind, JobId, JobSpec, Limits, Move, MoveJob};
 use dmq_metadata::throttle::{self, Choice};
 use dmq_metadata::{
-    BrokerId, Command, Image, PartitionId, Principal, Rejection, TopicId, Transaction,
+    BrokerId, Command, Image, PartitionId, Principal, Rejection, RejectionCause, TopicId,
+    Transaction,
 };
 use dmq_rebalance::assessment::PlanRequest;
 use dmq_rebalance::jobs::{Observed, set_state, set_throttle};
+use dmq_replica::RequestError;
 use dmq_runtime::handle::HandleError;
 use dmq_runtime::ids::new_request_id;
 use http::HeaderMap;
@@ -173,13 +175,15 @@ async fn update_job(
             .await
     });
     match written.await {
-        Err(error) if error.field() == Some("state") => {
+        Err(HandleError::Refused(RequestError::Rejected(rejection)))
+            if rejection.is_due_to(RejectionCause::JobState) =>
+        {
             // A retry must not fail because its first attempt has succeeded.
             if !cancels || find(&app, id)?.state != moves::JobState::Cancelled {
-                return Err(error.recast(Code::Conflict, "state"));
+                return Err(ApiError::from(rejection).recast(Code::Conflict, "state"));
             }
         }
-        Err(error) => return Err(error),
+        Err(error) => return Err(error.into()),
         Ok(_) => app.jobs.settle(Some(id)).await,
     }
     show(app, id).await
@@ -326,9 +330,9 @@ fn to_move(step: PlannedMove) -> Move {
 /// Finishes a write even if the client disconnects.
 async fn detached<T: Send + 'static>(
     write: impl Future<Output = Result<T, HandleError>> + Send + 'static,
-) -> Result<T, ApiError> {
+) -> Result<T, HandleError> {
     let done = tokio::spawn(write).await;
-    Ok(done.map_err(|error| HandleError::Internal(error.to_string()))??)
+    done.map_err(|error| HandleError::Internal(error.to_string()))?
 }
 
 fn find(app: &App, id: JobId) -> Result<MoveJob, ApiError> {
