@@ -1,8 +1,6 @@
 //! Tests that the largest response is never fully buffered, however slowly the client reads it.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "test code")]
 
-mod image;
-
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -185,7 +183,15 @@ async fn drain_response(mut stream: TcpStream) -> usize {
 
 #[tokio::test]
 async fn large_cluster_response_is_streamed_with_bounded_memory() {
-    let (address, _status, _stop) = served(image::with_topics(TOPICS, PARTITIONS)).await;
+    let mut cluster = dmq_metadata::fixtures::Cluster::with_brokers(3);
+    for topic in 0..TOPICS {
+        cluster.expect(dmq_metadata::fixtures::create(
+            &format!("topic-{topic}"),
+            PARTITIONS,
+            3,
+        ));
+    }
+    let (address, _status, _stop) = served(cluster.image).await;
     // The first request waits for the router and the OpenAPI document, which must not count.
     drop(start_request(&address, "", "").await);
     let before = MEMORY.current_usage();

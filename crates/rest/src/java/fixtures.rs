@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use dmq_api::rest::brokers::RegisterBrokerRequest;
+use dmq_metadata::fixtures::{apply_next, create_assigned, delete, envelope, session};
 use dmq_metadata::{
-    Broker, BrokerId, BrokerSession, ClusterId, Command, CreateTopic, DeleteTopic, Envelope,
-    FeatureLevel, Image, LogIndex, LogTime, Principal, TopicConfigs, TopicLayout, TopicName,
-    TopicRef, WallTime, apply,
+    Broker, BrokerId, ClusterId, Command, CreateTopic, FeatureLevel, Image, LogIndex,
 };
 use dmq_runtime::change_buffer::ChangeLog;
-use dmq_runtime::ids::{new_request_id, new_topic_id};
+use dmq_runtime::ids::new_topic_id;
 
 use crate::routes::brokers::to_register;
 
@@ -42,39 +41,22 @@ impl Cluster {
 
     /// Applies a command that must succeed.
     pub(super) fn commit(&mut self, command: Command) {
-        let envelope = Envelope {
-            request_id: new_request_id(),
-            principal: Principal::controller(),
-            idempotency: None,
-            log_time: LogTime(0),
-            wall_clock: WallTime(0),
-            seed: 0,
-            state_budget: None,
-            is_admin: false,
-            command,
-        };
-        let (before, index) = (self.image.clone(), self.image.index().next());
-        let applied = apply(&mut self.image, index, &envelope).unwrap();
+        let before = self.image.clone();
+        let applied = apply_next(&mut self.image, &envelope(command));
         assert!(applied.outcome.is_ok(), "{:?}", applied.outcome);
-        let entries = std::iter::once((index, &applied.changes));
+        let entries = std::iter::once((self.image.index(), &applied.changes));
         self.log.record(&before, &self.image, entries);
     }
 
     pub(super) fn create(&mut self, name: &str, partitions: &[&[u32]]) {
-        let replicas = partitions
-            .iter()
-            .map(|ids| ids.iter().copied().map(BrokerId).collect());
         self.commit(Command::CreateTopic(CreateTopic {
-            name: TopicName::parse(name).unwrap(),
             topic_id: new_topic_id(),
-            layout: TopicLayout::Assigned(replicas.collect()),
-            configs: TopicConfigs::default(),
+            ..create_assigned(name, partitions)
         }));
     }
 
     pub(super) fn delete(&mut self, name: &str) {
-        let topic = TopicRef::Name(TopicName::parse(name).unwrap());
-        self.commit(Command::DeleteTopic(DeleteTopic { topic }));
+        self.commit(delete(name));
     }
 
     pub(super) fn broker(&self, id: u32) -> Arc<Broker> {
@@ -82,18 +64,11 @@ impl Cluster {
     }
 
     pub(super) fn fence(&mut self, ids: &[u32]) {
-        let sessions = ids.iter().map(|id| self.session(*id)).collect();
+        let sessions = ids.iter().map(|id| session(&self.image, *id)).collect();
         self.commit(Command::FenceBrokers(sessions));
     }
 
     pub(super) fn unfence(&mut self, id: u32) {
-        self.commit(Command::UnfenceBroker(self.session(id)));
-    }
-
-    fn session(&self, id: u32) -> BrokerSession {
-        BrokerSession {
-            broker_id: BrokerId(id),
-            epoch: self.broker(id).epoch,
-        }
+        self.commit(Command::UnfenceBroker(session(&self.image, id)));
     }
 }
