@@ -17,11 +17,12 @@ const RUN_WITH_LIMITS: &str =
 const TRIES: [(&str, &str); 2] = [("walker", "20000"), ("sim", "60")];
 
 /// Packages and randomised tests, fastest first.
-const QUICK_FIRST: [&str; 11] = [
+const QUICK_FIRST: [&str; 12] = [
     "raft",
     "metadata",
     "rebalance",
     "controller",
+    "kafka",
     "replica",
     "log",
     "store",
