@@ -2,6 +2,7 @@
 
 mod admin;
 mod connect;
+mod events;
 mod health;
 mod members;
 mod moves;

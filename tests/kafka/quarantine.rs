@@ -2,6 +2,7 @@
 //! short timeouts. Stalls are printed, not asserted: a fault lasts until writes succeed again.
 #![allow(clippy::print_stdout, reason = "test output reports each step")]
 
+mod history;
 mod stress;
 
 use std::time::Duration;

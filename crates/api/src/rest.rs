@@ -10,6 +10,7 @@ pub mod configs;
 pub mod controller;
 pub mod features;
 pub mod health;
+pub mod history;
 pub mod jobs;
 pub mod kafka;
 pub mod log_ends;

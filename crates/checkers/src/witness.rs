@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use dmq_metadata::{
-    Applied, ClusterId, Envelope, Image, LogIndex, Principal, Reply, advance, apply,
+    Applied, ClusterId, Command, Envelope, Image, LogIndex, Principal, Reply, advance, apply,
 };
 use dmq_raft::EntryKind;
 use serde_json::Value;
@@ -182,7 +182,7 @@ impl<'a> Witness<'a> {
     }
 
     /// Matches a command to the client request that caused it. Only the controller's own commands
-    /// may lack one.
+    /// may lack one. They include events, which it records in the name of an admin.
     fn attribute(&mut self, index: u64, envelope: &Envelope, applied: &Applied) {
         let key = envelope
             .idempotency
@@ -190,7 +190,8 @@ impl<'a> Witness<'a> {
             .map(|idempotency| idempotency.key.as_str());
         let known = key.and_then(|key| self.attempts.get_key_value(key));
         let Some((key, attempts)) = known.map(|(key, attempts)| (*key, attempts[0])) else {
-            if envelope.principal != Principal::controller() {
+            let is_event = matches!(envelope.command, Command::RecordEvent(_));
+            if envelope.principal != Principal::controller() && !is_event {
                 self.wrong(format!(
                     "no client requested the command at {index}: {envelope:?}"
                 ));

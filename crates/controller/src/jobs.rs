@@ -13,9 +13,12 @@ use std::collections::VecDeque;
 use std::mem;
 use std::time::Duration;
 
+use dmq_metadata::events::{EventSubject, Evidence};
 use dmq_metadata::moves::{JobId, JobState, Move, MoveJob, check_budget};
 use dmq_metadata::undo::Reconciler;
-use dmq_metadata::{Command, EditMoveJob, FeatureLevel, Image, Principal, Transaction, WallTime};
+use dmq_metadata::{
+    Command, EditMoveJob, FeatureLevel, Image, Principal, TopicName, Transaction, WallTime,
+};
 use dmq_rebalance::disks::{Overflow, overflowing};
 use dmq_rebalance::jobs::{self, Observed, Step};
 use dmq_rebalance::sizes::Snapshot;
@@ -255,6 +258,7 @@ impl Scheduler {
         for job in jobs.iter() {
             self.backlog.push_back(Pending::Writes(Writes {
                 account: job.spec.owner.clone(),
+                evidence: Vec::new(),
                 commands: job.replicate().into_iter().map(command).collect(),
                 purpose: Purpose::Replication(job.id),
             }));
@@ -270,7 +274,7 @@ impl Scheduler {
         };
         match jobs::next_step(job, observed) {
             Step::Write(command) => {
-                let writes = Writes::one(job.spec.owner.clone(), *command, Purpose::Step(id));
+                let writes = Writes::one(*command, Purpose::Step(id));
                 self.backlog.push_back(Pending::Writes(writes));
                 self.board.waits.remove(&id);
             }
@@ -289,7 +293,7 @@ impl Scheduler {
         let jobs = self.board.jobs(local.image);
         for transaction in self.reconciler.due(local.image, jobs, local.now) {
             let command = Command::Transaction(transaction);
-            let writes = Writes::one(Principal::controller(), command, Purpose::CleanUp);
+            let writes = Writes::one(command, Purpose::CleanUp);
             self.backlog.push_back(Pending::Writes(writes));
         }
         Action::Continue
@@ -322,12 +326,16 @@ impl Scheduler {
         };
         let job = observed.jobs.running(overflow.partition).map(|it| it.id);
         let (topic, partition) = overflow.partition;
-        let topic = found_in
-            .topic_by_id(topic)
-            .map_or("", |it| it.name.as_str());
+        let topic = found_in.topic_by_id(topic).map(|it| &it.name);
+        let evidence = topic.map(|name| Evidence {
+            subject: EventSubject::Topic(name.clone()),
+            text: overflow.to_string(),
+        });
+        let topic = topic.map_or("", TopicName::as_str);
         let message = format!("reverted the move of {topic}:{partition}: {overflow}");
         Writes {
             account: Principal::controller(),
+            evidence: Vec::from_iter(evidence),
             commands: jobs::revert(overflow, observed),
             purpose: Purpose::Revert(job, message),
         }
@@ -339,7 +347,7 @@ impl Scheduler {
             && let Some(job) = self.board.jobs(image).get(id)
             && let Some(command) = jobs::rejected(job, rejection)
         {
-            let writes = Writes::one(job.spec.owner.clone(), command, Purpose::Failure(id));
+            let writes = Writes::one(command, Purpose::Failure(id));
             self.backlog.push_front(Pending::Writes(writes));
             return true;
         }

@@ -3,8 +3,8 @@
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::commands::{
-    acls, backup, brokers, check, configs, features, jobs, kafka, partitions, quorum, quotas,
-    reassignments, rebalance, topics, users, watch,
+    acls, backup, brokers, check, configs, events, features, jobs, kafka, partitions, quorum,
+    quotas, reassignments, rebalance, topics, users, watch,
 };
 use crate::connect::Connection;
 use crate::contexts;
@@ -72,6 +72,9 @@ pub(crate) enum Metadata {
     /// List, pause, resume, cancel and throttle the jobs that move replicas.
     #[command(subcommand, alias = "job")]
     Jobs(jobs::Command),
+    /// Show what was changed, when and by whom, including what the controller did by itself.
+    #[command(alias = "event")]
+    Events(Box<events::Command>),
     /// Show and change the configs of topics, brokers, users and groups.
     #[command(subcommand, alias = "config")]
     Configs(configs::Command),
@@ -134,6 +137,7 @@ impl Metadata {
             }
             Self::Acls(command) => !matches!(**command, acls::Command::List { .. }),
             Self::Quotas(command) => !matches!(command, quotas::Command::List(_)),
+            Self::Events(command) => command.asks_for_credentials(),
             Self::Configs(command) => command.changes_an_account(),
             _ => false,
         }
@@ -149,6 +153,7 @@ impl Metadata {
             Self::Users(command) => command.run(&connection, format).await,
             Self::Brokers(command) => command.run(&connection, format).await,
             Self::Jobs(command) => Box::pin(command.run(&connection, format)).await,
+            Self::Events(command) => Box::pin(command.run(connection, format)).await,
             Self::Rebalance(command) => command.run(&connection, format).await,
             Self::Reassignments(command) => command.run(&connection, format).await,
         }
@@ -168,6 +173,8 @@ mod tests {
             ("configs set users a controller_mutation_rate=1", true),
             ("brokers quarantine 1 --dry-run", true),
             ("brokers release 1", true),
+            ("events --kind credential-set", true),
+            ("events", false),
             ("brokers list", false),
             ("acls list", false),
             ("quotas list", false),

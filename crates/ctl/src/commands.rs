@@ -6,6 +6,7 @@ pub(crate) mod brokers;
 mod certificates;
 pub(crate) mod check;
 pub(crate) mod configs;
+pub(crate) mod events;
 pub(crate) mod features;
 pub(crate) mod jobs;
 pub(crate) mod kafka;

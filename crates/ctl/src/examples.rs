@@ -37,6 +37,12 @@ partitions elect --all
 partitions elect --topic orders --partition 0 --unclean --dry-run
 # Mark a Java broker's replica as in sync, after copying its files
 partitions rejoin 102 --topic orders --partition 0
+# Show what happened last night
+events --since 12h
+# Show who changed a topic's configs, with the old and new values
+events --topic orders --kind CONFIG_CHANGED -o json
+# Follow what the controller does by itself
+events --actor controller --follow
 # Show the state and load of every broker
 brokers list
 # Show a broker's listeners and load
@@ -168,7 +174,7 @@ quorum remove 4
 # Show the current feature level and the supported range
 features get
 # Raise the feature level once every node is upgraded
-features set --level 8
+features set --level 9
 # Check whether all brokers support a flag
 features set --on zstd-batches --dry-run
 # Show the addresses that Kafka brokers must reach

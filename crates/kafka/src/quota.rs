@@ -174,6 +174,7 @@ fn cost(image: &Image, operation: &Operation) -> Option<u32> {
         seed: 0,
         is_admin: true,
         state_budget: None,
+        evidence: Vec::new(),
         command: operation.clone().into(),
     };
     let existing = |id| image.topic_by_id(id).map(|topic| topic.partition_count);

@@ -25,9 +25,12 @@ pub struct Envelope {
     /// Whether the sender is an administrator. Ignored below feature level 6.
     #[prost(bool, tag = "10")]
     pub is_admin: bool,
+    /// It changes no row below feature level 9, so an older release can ignore it.
+    #[prost(message, repeated, tag = "11")]
+    pub evidence: ::prost::alloc::vec::Vec<Evidence>,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -117,6 +120,8 @@ pub mod envelope {
         EditMoveJob(super::EditMoveJob),
         #[prost(message, tag = "59")]
         SetQuarantine(super::SetQuarantine),
+        #[prost(message, tag = "60")]
+        RecordEvent(super::RecordEvent),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -718,7 +723,7 @@ pub struct QuotaEdit {
 pub struct Outcome {
     #[prost(
         oneof = "outcome::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26"
     )]
     pub kind: ::core::option::Option<outcome::Kind>,
 }
@@ -783,6 +788,8 @@ pub mod outcome {
         /// Whether the cordon changed.
         #[prost(bool, tag = "25")]
         CordonSet(bool),
+        #[prost(message, tag = "26")]
+        EventRecorded(super::Noop),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -837,7 +844,7 @@ pub struct SessionsChanged {
 /// A snapshot record: the header, a row or the end marker.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Record {
-    #[prost(oneof = "record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub kind: ::core::option::Option<record::Kind>,
 }
 /// Nested message and enum types in `Record`.
@@ -862,6 +869,8 @@ pub mod record {
         Property(super::Property),
         #[prost(message, tag = "9")]
         Group(super::Group),
+        #[prost(message, tag = "10")]
+        Event(super::Event),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1052,6 +1061,64 @@ pub struct Group {
     pub created_at: i64,
     #[prost(int64, tag = "5")]
     pub modified_at: i64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Event {
+    #[prost(message, optional, tag = "1")]
+    pub id: ::core::option::Option<EventId>,
+    #[prost(int64, tag = "2")]
+    pub time: i64,
+    /// A name such as `TOPIC_DELETED`.
+    #[prost(string, tag = "3")]
+    pub kind: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "4")]
+    pub ordinal: u64,
+    /// `cluster`, `topics/NAME`, `jobs/ID`, or the scope of a property.
+    #[prost(string, tag = "5")]
+    pub subject: ::prost::alloc::string::String,
+    #[prost(uint64, optional, tag = "6")]
+    pub job: ::core::option::Option<u64>,
+    #[prost(string, tag = "7")]
+    pub actor: ::prost::alloc::string::String,
+    /// Not hashed.
+    #[prost(string, tag = "8")]
+    pub message: ::prost::alloc::string::String,
+    #[prost(string, tag = "9")]
+    pub evidence: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "10")]
+    pub config: ::core::option::Option<ConfigChange>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EventId {
+    #[prost(uint64, tag = "1")]
+    pub index: u64,
+    #[prost(uint32, tag = "2")]
+    pub position: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfigChange {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, optional, tag = "2")]
+    pub old_value: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, optional, tag = "3")]
+    pub new_value: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Evidence {
+    #[prost(string, tag = "1")]
+    pub subject: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub text: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RecordEvent {
+    #[prost(string, tag = "1")]
+    pub kind: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub subject: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub message: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DedupKey {
@@ -1246,7 +1313,10 @@ pub struct Changes {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Change {
-    #[prost(oneof = "change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
+    #[prost(
+        oneof = "change::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14"
+    )]
     pub kind: ::core::option::Option<change::Kind>,
 }
 /// Nested message and enum types in `Change`.
@@ -1278,5 +1348,9 @@ pub mod change {
         PutGroup(super::Group),
         #[prost(string, tag = "12")]
         DeleteGroup(::prost::alloc::string::String),
+        #[prost(message, tag = "13")]
+        PutEvent(super::Event),
+        #[prost(message, tag = "14")]
+        DeleteEvent(super::EventId),
     }
 }

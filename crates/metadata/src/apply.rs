@@ -8,6 +8,7 @@ use std::sync::Arc;
 use crate::changes::{Change, Changes};
 use crate::command::{Command, Context, Decision};
 use crate::envelope::Envelope;
+use crate::events::{self, Action, EntryActions};
 use crate::ids::{FeatureLevel, LeaderEpoch, LogIndex, PartitionEpoch};
 use crate::image::Image;
 use crate::kafka::{MalformedRow, Span, elections, holds, lost_offsets};
@@ -25,6 +26,15 @@ pub struct Applied {
     pub changes: Changes,
     /// For a deduplicated retry, the index of the original request's entry.
     pub duplicate_of: Option<LogIndex>,
+    /// What it has done, at any feature level.
+    pub actions: EntryActions,
+}
+
+/// What the execution of an entry has written and done so far.
+#[derive(Default)]
+struct Effects {
+    rows: Vec<Change>,
+    actions: Vec<Action>,
 }
 
 /// An error that prevents an entry from being applied. The image is unchanged, and the node must
@@ -68,15 +78,17 @@ pub fn apply(
     advance(image, index)?;
     let log_time = image.log_time().max(envelope.log_time);
     image.set_log_time(log_time);
-    let mut rows = Vec::new();
+    let mut effects = Effects::default();
     let topics_before = image.serves_kafka().then(|| image.topic_rows().clone());
     let was_tiered = image.has_tiered_storage();
     let (outcome, duplicate_of) = if image.feature_level() == FeatureLevel::ZERO {
-        (execute(image, envelope, &mut rows), None)
+        (execute(image, envelope, &mut effects), None)
     } else {
-        rows = dedup::remove_expired(image);
-        dedup::execute_once(image, envelope, &mut rows)
+        effects.rows = dedup::remove_expired(image);
+        dedup::execute_once(image, envelope, &mut effects)
     };
+    let Effects { mut rows, actions } = effects;
+    events::record(image, envelope, &actions, &mut rows);
     let kafka = topics_before.and_then(|topics| {
         let is_noop = matches!(outcome, Ok(Reply::Noop(_))) && duplicate_of.is_none();
         let (start, tiered) = (
@@ -97,6 +109,12 @@ pub fn apply(
             kafka,
         },
         duplicate_of,
+        actions: EntryActions {
+            index,
+            time: envelope.wall_clock,
+            sender: envelope.principal.clone(),
+            actions,
+        },
     })
 }
 
@@ -173,16 +191,18 @@ fn check_known(index: LogIndex, envelope: &Envelope) -> Result<(), ApplyError> {
     }
 }
 
-/// Evaluates the command, writes its changes to the image and appends them to `rows`.
-fn execute(image: &mut Image, envelope: &Envelope, rows: &mut Vec<Change>) -> Outcome {
+/// Evaluates the command, writes its changes to the image and adds them to `effects`.
+fn execute(image: &mut Image, envelope: &Envelope, effects: &mut Effects) -> Outcome {
     let mut decision = decide(image, image.index(), envelope)?;
     let tally = elections::record(image, envelope, &decision.changes);
     decision.changes.extend(tally);
     quarantine::mark_kept(image, &mut decision.changes);
+    let actions = events::derive(image, envelope, &decision);
     // Only a bug could produce a row that does not parse. Rejecting its command keeps the snapshots
     // loadable, whereas stopping here would stop every node at the same entry.
     image.update(&decision.changes)?;
-    rows.extend(decision.changes);
+    effects.rows.extend(decision.changes);
+    effects.actions = actions;
     if let Some(level) = decision.feature_level {
         image.set_feature_level(level);
     }

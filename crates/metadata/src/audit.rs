@@ -1,353 +1,77 @@
-//! Audit events for the node's log: topic deletions, broker lifecycle changes, cordons, unclean
-//! elections and changes to how Kafka is served and to its ACLs, credentials and quotas.
-//!
-//! Events are derived from the rows that an entry wrote. They therefore cover batches and
-//! transactions, and rejected or deduplicated requests produce none.
+//! The audit lines in a node's log: one for each kind of action in an entry.
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::Range;
 
-use crate::broker::Broker;
-use crate::changes::Change;
-use crate::command::{Command, Operation};
-use crate::ids::{BrokerId, JobId, LogIndex};
-use crate::image::Image;
-use crate::kafka::lost_offsets::LOST_OFFSETS;
-use crate::kafka::voters::{self, ID_BASE, VOTERS};
-use crate::kafka::{Acl, ElectionCounts, Quota, QuotaKey, ScramUser, Voter};
+use crate::events::{Action, EntryActions, EventKind, EventSubject, Names, sentence};
+use crate::ids::LogIndex;
+use crate::kafka::ElectionCounts;
 use crate::names::Principal;
-use crate::partition::Partition;
-use crate::quarantine::Stage;
-use crate::scope::Scope;
 
-/// The maximum number of subjects that an event lists by name. The rest are only counted.
-const NAMED_MAX: usize = 10;
-
-/// One action performed by a log entry. Its `Display` output is a single line, in which names
-/// are either validated or quoted and escaped.
+/// Its `Display` output is a single line.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Event {
+pub struct Line {
     pub index: LogIndex,
     /// The sender of the request. Unlike the other names, it may contain spaces and quotes.
     pub account: Principal,
-    pub action: Action,
-    /// The number of partitions that were deleted, changed or had an unclean election.
+    pub kind: EventKind,
+    /// The number of partitions that were deleted or changed.
     pub partitions: usize,
-    /// The names of the first few affected topics, brokers or partitions.
-    named: Vec<String>,
-    /// The total number of subjects, including those not in `named`.
-    count: usize,
+    names: Names,
     /// How the leaders of unclean elections were chosen, if the cluster records that.
     elections: Option<ElectionCounts>,
 }
 
-/// The kind of an event. An entry's events are sorted in this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Action {
-    TopicDeleted,
-    /// A new broker instance registered.
-    BrokerRegistered,
-    /// A running broker changed its addresses, rack or features.
-    BrokerUpdated,
-    /// A broker started a controlled shutdown.
-    BrokerShuttingDown,
-    BrokerFenced,
-    BrokerUnfenced,
-    BrokerUnregistered,
-    BrokerCordoned,
-    BrokerDemoted,
-    BrokerUncordoned,
-    BrokerQuarantined,
-    BrokerOnProbation,
-    BrokerReleased,
-    /// A replica that may be missing committed records became leader.
-    UncleanElection,
-    KafkaEnabled,
-    KafkaVotersSet,
-    KafkaFeatureSet,
-    /// An administrator accepted the loss of records that Kafka brokers may have read.
-    KafkaRecoveryConfirmed,
-    AclDeleted,
-    AclCreated,
-    CredentialDeleted,
-    CredentialSet,
-    QuotaRemoved,
-    QuotaSet,
-    /// A move job was submitted, or got another state or spec.
-    MoveJobSet,
+/// Whether an action has a line. Topics can be created by the thousand each second, and what
+/// `RECORD_EVENT` records is logged where it happens.
+pub fn is_logged(action: &Action) -> bool {
+    action.kind != EventKind::TopicCreated && action.kind.wording().is_some()
 }
 
-/// Whether the command can produce events. The most frequent commands cannot, so the caller does
-/// not need to keep the previous image for them.
-pub fn may_have_events(command: &Command) -> bool {
-    let is_routine = |operation: &Operation| {
-        matches!(
-            operation,
-            Operation::CreateTopic(_) | Operation::UpdatePartition(_)
-        )
-    };
-    match command {
-        Command::CreateTopic(_) | Command::UpdatePartition(_) | Command::Noop(_) => false,
-        Command::Batch(batch) => !batch.operations.iter().all(is_routine),
-        _ => true,
-    }
-}
-
-/// Returns the events for the entry whose `rows` turned `before` into `after`, at most one per
-/// action.
-pub fn events(before: &Image, after: &Image, account: &Principal, rows: &[Change]) -> Vec<Event> {
-    let mut events = BTreeMap::<Action, Event>::new();
-    let mut add = |action: Action, partitions: usize, name: &dyn Fn() -> String| {
-        let event = events.entry(action).or_insert_with(|| Event {
-            index: after.index(),
-            account: account.clone(),
-            action,
+/// Returns the lines of an entry, in the order of their kinds.
+pub fn lines(entry: &EntryActions) -> Vec<Line> {
+    let mut lines = BTreeMap::new();
+    for action in entry.actions.iter().filter(|action| is_logged(action)) {
+        let line = lines.entry(action.kind).or_insert_with(|| Line {
+            index: entry.index,
+            account: entry.sender.clone(),
+            kind: action.kind,
             partitions: 0,
-            named: Vec::new(),
-            count: 0,
-            elections: election_counts(action, before, after),
+            names: Names::default(),
+            elections: None,
         });
-        event.add(partitions, name);
-    };
-    let is_partition = |row: &&Change| matches!(row, Change::PutPartition(_));
-    let changed = rows.iter().filter(is_partition).count();
-    let has_unclean = after.unclean_elections() > before.unclean_elections();
-    // A batch may create or grow a topic before it deletes it.
-    let mut written = BTreeMap::new();
-    for row in rows {
-        match row {
-            Change::PutTopic(topic) => {
-                written.insert(topic.id, topic);
-            }
-            Change::DeleteTopic(id) => {
-                if let Some(topic) = written.remove(id).or_else(|| before.topic_by_id(*id)) {
-                    let partitions = topic.partition_count as usize;
-                    add(Action::TopicDeleted, partitions, &|| topic.name.to_string());
-                }
-            }
-            Change::PutBroker(new) => {
-                if let Some(action) = broker_action(before, new) {
-                    add(action, changed, &|| broker_name(action, new));
-                }
-            }
-            Change::DeleteBroker(id) => {
-                add(Action::BrokerUnregistered, changed, &|| id.to_string());
-            }
-            Change::PutPartition(new) if has_unclean && is_unclean(before, new) => {
-                add(Action::UncleanElection, 1, &|| partition_name(before, new));
-            }
-            _ => {
-                let subject = security_subject(row)
-                    .or_else(|| cordon_subject(before, after, row))
-                    .or_else(|| job_subject(before, after, row));
-                if let Some((action, name)) = subject {
-                    add(action, 0, &|| name.clone());
-                } else if let Some((action, names)) = kafka_subjects(before, row) {
-                    for name in names {
-                        add(action, 0, &|| name.clone());
-                    }
-                }
-            }
-        }
+        line.add(action);
     }
-    events.into_values().collect()
+    lines.into_values().collect()
 }
 
-/// Returns the action and its subject if the row is a job that has done more than make progress.
-fn job_subject(before: &Image, after: &Image, change: &Change) -> Option<(Action, String)> {
-    let id = match change {
-        Change::PutProperty(row) if row.scope == Scope::MoveJobs => JobId(row.name.parse().ok()?),
-        _ => return None,
-    };
-    let [old, new] = [before, after].map(|it| it.jobs().get(id));
-    let [old, new] = [old, new].map(|job| job.map(|it| (&it.spec, it.state, it.is_stale)));
-    let (spec, state, _) = new.filter(|_| new != old)?;
-    let (kind, owner, state) = (spec.goal.kind, spec.owner.as_str(), state.as_str());
-    let throttle = spec.throttle.map(|rate| format!(", {rate} bytes/s"));
-    let throttle = throttle.unwrap_or_default();
-    let name = format!("{id} ({kind:?} by {owner:?}{throttle}) to {state}");
-    Some((Action::MoveJobSet, name))
-}
-
-/// Returns the action and its subject if the row is an ACL, a credential or a quota.
-fn security_subject(change: &Change) -> Option<(Action, String)> {
-    let acl = |scope: &Scope, name: &str| Acl::from_key(scope, name).map(|it| it.to_string());
-    let user =
-        |scope: &Scope, name: &str| ScramUser::from_key(scope, name).map(|it| it.to_string());
-    Some(match change {
-        Change::PutProperty(row) => match row.scope {
-            Scope::Acls => (Action::AclCreated, acl(&row.scope, &row.name)?),
-            Scope::ScramCredentials => (Action::CredentialSet, user(&row.scope, &row.name)?),
-            _ => {
-                let Quota { key, value } = Quota::from_property(row)?;
-                (Action::QuotaSet, format!("{key} to {value}"))
-            }
-        },
-        Change::DeleteProperty(key) => match key.scope {
-            Scope::Acls => (Action::AclDeleted, acl(&key.scope, &key.name)?),
-            Scope::ScramCredentials => (Action::CredentialDeleted, user(&key.scope, &key.name)?),
-            _ => {
-                let quota = QuotaKey::from_key(&key.scope, &key.name)?;
-                (Action::QuotaRemoved, quota.to_string())
-            }
-        },
-        _ => return None,
-    })
-}
-
-/// Returns the action and its subjects if the row belongs to the Kafka state.
-fn kafka_subjects(before: &Image, change: &Change) -> Option<(Action, Vec<String>)> {
-    let voter = |(id, voter): &(i32, Voter)| format!("{id} at {}:{}", voter.host, voter.port);
-    let range = |lost: &Range<u64>| format!("{} to {}", lost.start, lost.end.saturating_sub(1));
-    Some(match change {
-        Change::PutProperty(row) if row.scope == Scope::KafkaFeatures => {
-            let name = format!("{}={}", row.name, row.value);
-            (Action::KafkaFeatureSet, vec![name])
-        }
-        Change::DeleteProperty(key) if key.scope == Scope::KafkaFeatures => {
-            (Action::KafkaFeatureSet, vec![format!("{}=0", key.name)])
-        }
-        Change::PutProperty(row) if row.scope == Scope::Kafka && row.name == ID_BASE => {
-            (Action::KafkaEnabled, vec![row.value.clone()])
-        }
-        Change::PutProperty(row) if row.scope == Scope::Kafka && row.name == VOTERS => {
-            let names = voters::parse(&row.value)?.iter().map(voter).collect();
-            (Action::KafkaVotersSet, names)
-        }
-        Change::DeleteProperty(key) if key.scope == Scope::Kafka && key.name == LOST_OFFSETS => {
-            let names = before.lost_offsets().iter().map(range).collect();
-            (Action::KafkaRecoveryConfirmed, names)
-        }
-        _ => return None,
-    })
-}
-
-fn cordon_subject(before: &Image, after: &Image, change: &Change) -> Option<(Action, String)> {
-    match change {
-        Change::PutProperty(row) if row.scope == Scope::Cordons => {
-            Some((Action::BrokerCordoned, row.name.clone()))
-        }
-        Change::PutProperty(row) if row.scope == Scope::Demotions => {
-            Some((Action::BrokerDemoted, row.name.clone()))
-        }
-        Change::DeleteProperty(key) if matches!(key.scope, Scope::Cordons | Scope::Demotions) => {
-            // Unregistering a broker also removes its cordon, but has its own event.
-            let id = after.broker(BrokerId(key.name.parse().ok()?))?.id;
-            let is_first = key.scope == Scope::Cordons || !before.is_cordoned(id);
-            is_first.then(|| (Action::BrokerUncordoned, key.name.clone()))
-        }
-        _ => None,
-    }
-}
-
-fn broker_action(before: &Image, new: &Broker) -> Option<Action> {
-    let cause = |row: &Broker| {
-        let quarantine = row.quarantine.as_ref();
-        quarantine.map(|it| (it.stage, it.origin, it.reason.clone()))
-    };
-    Some(
-        match before.broker(new.id).filter(|old| old.epoch == new.epoch) {
-            None => Action::BrokerRegistered,
-            Some(old) if !old.fenced && new.fenced => Action::BrokerFenced,
-            Some(old) if !old.is_running() && new.is_running() => Action::BrokerUnfenced,
-            Some(old) if old.is_running() && !new.is_running() => Action::BrokerShuttingDown,
-            Some(old) if cause(old) != cause(new) => match new.stage() {
-                Some(Stage::Quarantined) => Action::BrokerQuarantined,
-                Some(Stage::Probation) => Action::BrokerOnProbation,
-                None => Action::BrokerReleased,
-            },
-            Some(old) if old.quarantine != new.quarantine => return None,
-            Some(_) => Action::BrokerUpdated,
-        },
-    )
-}
-
-fn broker_name(action: Action, broker: &Broker) -> String {
-    if matches!(action, Action::BrokerRegistered | Action::BrokerUpdated) {
-        let (id, address, epoch) = (broker.id, broker.address(), broker.epoch);
-        format!("{id} at {address} with epoch {epoch}")
-    } else if let Some(quarantine) = &broker.quarantine
-        && action == Action::BrokerQuarantined
-        && !quarantine.reason.is_empty()
-    {
-        format!("{}: {:?}", broker.id, quarantine.reason)
-    } else {
-        broker.id.to_string()
-    }
-}
-
-fn election_counts(action: Action, before: &Image, after: &Image) -> Option<ElectionCounts> {
-    let recorded = after.kafka().unclean_elections.as_ref();
-    let recorded = recorded.filter(|_| action == Action::UncleanElection)?;
-    let earlier = before.recent_unclean_elections(recorded.latest_at);
-    Some(earlier.map_or(recorded.counts, |it| recorded.counts.minus(it.counts)))
-}
-
-fn is_unclean(before: &Image, new: &Partition) -> bool {
-    let old = before.partition(new.topic_id, new.partition_id);
-    old.is_some_and(|old| new.is_unclean_successor_of(old))
-}
-
-fn partition_name(before: &Image, partition: &Partition) -> String {
-    let topic = before.topic_by_id(partition.topic_id);
-    let topic = topic.map_or("", |topic| topic.name.as_str());
-    let leader = partition.leader.unwrap_or_default();
-    format!("{topic}:{} (leader {leader})", partition.partition_id)
-}
-
-impl Event {
-    fn add(&mut self, partitions: usize, name: &dyn Fn() -> String) {
-        self.partitions = match self.action {
-            Action::TopicDeleted | Action::UncleanElection => self.partitions + partitions,
-            // Brokers share partitions, so the caller passes the total for the entry.
-            _ => partitions,
+impl Line {
+    fn add(&mut self, action: &Action) {
+        self.partitions = match action.subject {
+            // Brokers share partitions, so each of their actions has the entry's total.
+            EventSubject::Scope(_) => action.partitions,
+            _ => self.partitions + action.partitions,
         };
-        self.count += 1;
-        if self.named.len() < NAMED_MAX {
-            self.named.push(name());
+        let has_detail = matches!(
+            action.kind,
+            EventKind::BrokerQuarantined | EventKind::DirectoryFailed
+        );
+        if has_detail && !action.evidence.is_empty() {
+            let (broker, detail) = (action.names.first(), &action.evidence);
+            self.names.push(|| format!("{broker}: {detail:?}"));
+        } else {
+            self.names.append(&action.names);
+        }
+        if let Some(coverage) = action.coverage {
+            let counts = self.elections.get_or_insert_default();
+            counts.add(coverage, action.partitions as u64);
         }
     }
 }
 
-impl fmt::Display for Event {
+impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (verb, noun) = match self.action {
-            Action::TopicDeleted => ("deleted", "topic"),
-            Action::BrokerRegistered => ("registered", "broker"),
-            Action::BrokerUpdated => ("updated the registration of", "broker"),
-            Action::BrokerShuttingDown => ("started the controlled shutdown of", "broker"),
-            Action::BrokerFenced => ("fenced", "broker"),
-            Action::BrokerUnfenced => ("unfenced", "broker"),
-            Action::BrokerUnregistered => ("unregistered", "broker"),
-            Action::BrokerCordoned => ("cordoned", "broker"),
-            Action::BrokerDemoted => ("demoted", "broker"),
-            Action::BrokerUncordoned => ("uncordoned", "broker"),
-            Action::BrokerQuarantined => ("quarantined", "broker"),
-            Action::BrokerOnProbation => ("started the probation of", "broker"),
-            Action::BrokerReleased => ("released", "broker"),
-            Action::UncleanElection => (
-                "unclean leader election may have lost acknowledged records of",
-                "partition",
-            ),
-            Action::KafkaEnabled => ("enabled Kafka with", "node ID base"),
-            Action::KafkaVotersSet => ("advertised", "Kafka voter"),
-            Action::KafkaFeatureSet => ("set", "Kafka feature"),
-            Action::KafkaRecoveryConfirmed => ("confirmed the loss of", "Kafka offset range"),
-            Action::AclDeleted => ("deleted", "ACL"),
-            Action::AclCreated => ("created", "ACL"),
-            Action::CredentialDeleted => ("deleted", "credential"),
-            Action::CredentialSet => ("set", "credential"),
-            Action::QuotaRemoved => ("removed", "client quota"),
-            Action::QuotaSet => ("set", "client quota"),
-            Action::MoveJobSet => ("set", "move job"),
-        };
-        let (count, named) = (self.count, self.named.join(", "));
-        match count - self.named.len() {
-            _ if count == 1 => write!(f, "{verb} {noun} {named}"),
-            0 => write!(f, "{verb} {count} {noun}s: {named}"),
-            more => write!(f, "{verb} {count} {noun}s: {named} and {more} more"),
-        }?;
+        f.write_str(&sentence(self.kind, &self.names))?;
         self.elections
             .map_or(Ok(()), |counts| write!(f, "; {counts}"))
     }
@@ -356,23 +80,21 @@ impl fmt::Display for Event {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::quarantine::Stage;
     use crate::tests::fixtures::{
         Cluster, assigned, by_name, cordon, create, create_topic, delete, register, registration,
         unclean_topic,
     };
     use crate::{
-        Batch, BrokerId, DeleteTopic, Envelope, Fingerprint, Idempotency, IdempotencyKey,
-        RegisterBroker, SetQuarantine, Transaction, UnregisterBroker,
+        Batch, BrokerId, Command, DeleteTopic, Envelope, Fingerprint, Idempotency, IdempotencyKey,
+        Operation, RegisterBroker, SetQuarantine, Transaction, UnregisterBroker,
     };
 
-    /// Applies the entry, and returns each event with its number of partitions.
+    /// Applies the entry, and returns each line with its number of partitions.
     fn lines_of(cluster: &mut Cluster, envelope: &Envelope) -> Vec<String> {
-        let before = cluster.image.clone();
-        let rows = cluster.apply(envelope).changes.rows;
-        let events = events(&before, &cluster.image, &envelope.principal, &rows);
-        assert!(events.is_empty() || may_have_events(&envelope.command));
-        let line = |event: &Event| format!("{event} [{}]", event.partitions);
-        events.iter().map(line).collect()
+        let lines = lines(&cluster.apply(envelope).actions);
+        let text = |line: &Line| format!("{line} [{}]", line.partitions);
+        lines.iter().map(text).collect()
     }
 
     #[track_caller]
@@ -446,6 +168,7 @@ mod tests {
         use crate::kafka::tests::{confirm, enable, recover, set_voters};
         let cluster = &mut Cluster::new();
         let enabled = [
+            "changed config min.insync.replicas of brokers/default from the default to \"2\" [0]",
             "enabled Kafka with node ID base 9000 [0]",
             "advertised Kafka voter 9001 at node-1:9093 [0]",
             "set 4 Kafka features: metadata.version=25, eligible.leader.replicas.version=1, \

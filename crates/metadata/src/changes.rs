@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::broker::Broker;
 use crate::dedup::{DedupEntry, DedupKey};
+use crate::events::{Event, EventId};
 use crate::group::Group;
 use crate::ids::{BrokerId, FeatureLevel, LogTime, TopicId};
 use crate::kafka::Span;
@@ -49,6 +50,8 @@ pub enum Change {
     PutGroup(Arc<Group>),
     /// Deletes the consumer group with this ID.
     DeleteGroup(String),
+    PutEvent(Arc<Event>),
+    DeleteEvent(EventId),
 }
 
 impl Change {
@@ -62,7 +65,7 @@ impl Change {
 wire_enum! {
     Change = change::Kind {
         PutTopic, DeleteTopic, PutPartition, DeletePartitions, PutBroker, DeleteBroker, PutDedup,
-        DeleteDedup, PutProperty, DeleteProperty, PutGroup, DeleteGroup,
+        DeleteDedup, PutProperty, DeleteProperty, PutGroup, DeleteGroup, PutEvent, DeleteEvent,
     }
 }
 

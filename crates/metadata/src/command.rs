@@ -29,6 +29,7 @@ mod leadership;
 mod noop;
 mod operation;
 mod override_configs;
+mod record_event;
 mod register_broker;
 mod register_controller;
 mod set_cordon;
@@ -70,6 +71,7 @@ pub use self::kafka_recovery::ConfirmKafkaRecovery;
 pub use self::kafka_voters::SetKafkaVoters;
 pub use self::operation::{OPERATIONS_MAX, Operation};
 pub use self::override_configs::OverrideConfigs;
+pub use self::record_event::RecordEvent;
 pub use self::register_broker::RegisterBroker;
 pub use self::register_controller::RegisterController;
 pub use self::set_cordon::{DemoteBroker, SetCordon};
@@ -172,6 +174,8 @@ table::commands! { context:
     EDIT_MOVE_JOB since 8: EditMoveJob(edit: Box<EditMoveJob>) => edit.decide(context);
     /// Quarantines a broker, puts it on probation or releases it.
     SET_QUARANTINE since 8: SetQuarantine(set: SetQuarantine) => set.decide(context);
+    /// Adds an event for something that changes no other row.
+    RECORD_EVENT since 9: RecordEvent(_event: RecordEvent) => Ok(RecordEvent::decide());
 }
 
 impl Command {

@@ -6,6 +6,7 @@ use prost::Message as _;
 
 use crate::command::Command;
 use crate::dedup::{Fingerprint, Idempotency};
+use crate::events::Evidence;
 use crate::ids::{LogTime, RequestId, WallTime};
 use crate::names::{IdempotencyKey, Principal};
 use crate::wire::{DecodeError, FORMAT, Wire, check_format, decode, known, message};
@@ -31,6 +32,8 @@ pub struct Envelope {
     /// The controller's limit on [`crate::Image::state_bytes`] when it appended the entry, or
     /// `None` for no limit. Ignored below feature level 6.
     pub state_budget: Option<u64>,
+    /// Why the controller has decided on the command. It affects only events.
+    pub evidence: Vec<Evidence>,
     pub command: Command,
 }
 
@@ -50,6 +53,7 @@ impl Envelope {
             seed: self.seed,
             is_admin: self.is_admin,
             state_budget: self.state_budget,
+            evidence: self.evidence.to_message(),
             command: Some(self.command.to_message()),
         };
         message.encode_to_vec().into()
@@ -77,6 +81,7 @@ impl Envelope {
             seed: message.seed,
             is_admin: message.is_admin,
             state_budget: message.state_budget,
+            evidence: Wire::from_message(message.evidence)?,
             command: Command::from_message(known("a command", message.command)?)?,
         })
     }

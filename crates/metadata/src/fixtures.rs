@@ -163,6 +163,7 @@ pub fn envelope(command: Command) -> Envelope {
         seed: SEED,
         is_admin: false,
         state_budget: None,
+        evidence: Vec::new(),
         command,
     }
 }

@@ -3,10 +3,10 @@
 //!
 //! At feature level 0, every row hashes to 0. From level 1, the hash is XXH3-128 with seed 0 over a
 //! kind byte followed by the row's protobuf message, with fields in tag order and defaults omitted.
-//! The kinds are 1 settings, 2 topic, 3 partition, 4 broker, 5 idempotency record, 6 property and 7
-//! group.
+//! The kinds are 1 settings, 2 topic, 3 partition, 4 broker, 5 idempotency record, 6 property, 7
+//! group and 8 event.
 //!
-//! Only the code of a recorded rejection is hashed, so that versions can word their messages
+//! The messages of events and recorded rejections are not hashed, so that versions can word them
 //! differently. Sensitive values are excluded because they are not written to the database.
 
 pub(crate) mod partition;
@@ -52,6 +52,11 @@ pub(crate) fn with_hashed_bytes<T>(row: Row<'_>, consume: impl FnOnce(&[u8]) -> 
             with_message(6, &message, consume)
         }
         Row::Group(row) => with_message(7, &row.to_message(), consume),
+        Row::Event(row) => {
+            let mut message = row.to_message();
+            message.message.clear();
+            with_message(8, &message, consume)
+        }
     }
 }
 

@@ -119,7 +119,7 @@ impl FeatureLevel {
     /// The lowest quorum feature level that this version supports.
     pub const MIN: Self = Self(1);
     /// The highest level that this version supports.
-    pub const MAX: Self = Self(8);
+    pub const MAX: Self = Self(9);
     /// The level that adds reassignments, config changes, batches, transactions and controlled
     /// shutdown.
     pub const CONTROLLER_WORK: Self = Self(4);
@@ -139,6 +139,8 @@ impl FeatureLevel {
     pub const LINEAGE: Self = Self(8);
     /// The level that checks a tiered topic's local retention against the one that it inherits.
     pub const INHERITED_RETENTION: Self = Self(8);
+    /// The level that stores the event history.
+    pub const EVENTS: Self = Self(9);
 }
 
 impl LogTime {

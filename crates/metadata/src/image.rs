@@ -6,6 +6,7 @@ mod configs;
 mod counts;
 mod isr_changes;
 mod kafka;
+mod rows;
 mod update;
 mod usage;
 
@@ -20,8 +21,8 @@ use self::isr_changes::IsrChanges;
 use self::kafka::KafkaState;
 use self::usage::Usage;
 use crate::broker::Broker;
-use crate::changes::Change;
 use crate::dedup::{DedupEntry, DedupKey};
+use crate::events::History;
 use crate::group::Group;
 use crate::hash::row_hash;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, PartitionId, TopicId};
@@ -30,7 +31,7 @@ use crate::moves::Jobs;
 use crate::names::{ClusterId, TopicName};
 use crate::partition::{Partition, PartitionKey};
 use crate::property::Property;
-use crate::row::{Row, Settings, StateHash};
+use crate::row::{Settings, StateHash};
 use crate::scope::PropertyKey;
 use crate::topic::{Topic, TopicRef};
 
@@ -59,6 +60,7 @@ pub struct Image {
     kafka: KafkaState,
     jobs: Jobs,
     groups: OrdMap<String, Arc<Group>>,
+    history: History,
     indexes: Indexes,
     counts: Counts,
     usage: Usage,
@@ -100,6 +102,7 @@ impl Image {
             kafka: KafkaState::default(),
             jobs: Jobs::default(),
             groups: OrdMap::new(),
+            history: History::default(),
             unclean_elections: 0,
             isr_changes: IsrChanges::default(),
             indexes: Indexes::default(),
@@ -349,6 +352,10 @@ impl Image {
             .filter(move |group| group.topic == *topic)
     }
 
+    pub fn history(&self) -> &History {
+        &self.history
+    }
+
     /// Returns the idempotency record for a key, even if it has expired.
     pub fn dedup(&self, key: &DedupKey) -> Option<&Arc<DedupEntry>> {
         self.dedup.get(key)
@@ -365,32 +372,6 @@ impl Image {
             .dedup_by_index
             .values()
             .filter_map(|key| self.dedup.get(key))
-    }
-
-    /// Returns the changes that rebuild these rows from an empty image, ordered by kind and key.
-    pub fn as_changes(&self) -> impl Iterator<Item = Change> {
-        let topics = self.topics().cloned().map(Change::PutTopic);
-        topics
-            .chain(self.partitions().cloned().map(Change::PutPartition))
-            .chain(self.brokers().cloned().map(Change::PutBroker))
-            .chain(self.dedup_entries().cloned().map(Change::PutDedup))
-            .chain(self.properties().cloned().map(Change::PutProperty))
-            .chain(self.groups().cloned().map(Change::PutGroup))
-    }
-
-    /// Iterates over all rows, ordered by kind and key.
-    pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
-        std::iter::once(Row::Settings(&self.settings))
-            .chain(self.topics.values().map(|topic| Row::Topic(topic)))
-            .chain(
-                self.partitions
-                    .values()
-                    .map(|partition| Row::Partition(partition)),
-            )
-            .chain(self.brokers.values().map(|broker| Row::Broker(broker)))
-            .chain(self.dedup.values().map(|entry| Row::Dedup(entry)))
-            .chain(self.properties().map(|property| Row::Property(property)))
-            .chain(self.groups().map(|group| Row::Group(group)))
     }
 }
 
@@ -419,6 +400,7 @@ impl PartialEq for Image {
             && self.dedup == other.dedup
             && self.properties().eq(other.properties())
             && self.groups == other.groups
+            && self.history == other.history
     }
 }
 

@@ -17,7 +17,7 @@
 //! - `moves`: the jobs that move replicas.
 //! - `size`, `budget` and `dedup_limits`: memory estimates and limits.
 //! - `health`: the definition of each partition state.
-//! - `audit`: the events that a node logs.
+//! - `events` and `audit`: the history of what was changed and by whom, and a node's log of it.
 //! - `fixtures`: a cluster for the tests of any crate, behind the feature of the same name.
 //!
 //! Applying an entry must give the same outcome on every node, with every version and database.
@@ -39,6 +39,7 @@ mod election;
 mod eligibility;
 pub mod encoding;
 mod envelope;
+pub mod events;
 #[cfg(any(test, feature = "fixtures"))]
 pub mod fixtures;
 mod group;

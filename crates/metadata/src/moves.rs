@@ -63,7 +63,7 @@ pub struct Progress {
     pub lacks_sizes: bool,
     /// How many moves of the current plan were set aside.
     pub rejected: u64,
-    /// How many partitions the current plan cannot move.
+    /// How many partitions the current plan cannot move, or the job has given up as it ends.
     pub skipped: u64,
     /// How many plans in a row have started no move.
     pub fruitless_plans: u32,
@@ -123,6 +123,12 @@ impl MoveJob {
 
     pub fn pending_count(&self) -> usize {
         self.pages.values().map(|moves| moves.len()).sum()
+    }
+
+    /// Returns how many pending moves an edit with [`JobEdit::discard`] would remove.
+    pub fn discarded_next(&self) -> usize {
+        let pages = self.pages.values().take(EDIT_PAGES_MAX);
+        pages.map(|moves| moves.len()).sum()
     }
 
     pub fn running(&self) -> impl ExactSizeIterator<Item = &Move> {

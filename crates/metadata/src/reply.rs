@@ -58,6 +58,7 @@ pub enum Reply {
     KafkaUpdated(u32),
     /// Whether the broker's cordon or demotion changed.
     CordonSet(bool),
+    EventRecorded(Noop),
 }
 
 wire_enum! {
@@ -66,7 +67,7 @@ wire_enum! {
         BrokerUnfenced, FeatureLevelSet, SessionsChanged, BrokerUnregistered, BrokerShuttingDown,
         PartitionsCreated, PartitionReassigned, ConfigsAltered, ProducerIdsAllocated, FlagsSet,
         BatchDone, TransactionDone, GroupFound, GroupDeleted, ControllerRegistered, Noop,
-        KafkaUpdated, CordonSet,
+        KafkaUpdated, CordonSet, EventRecorded,
     }
     Kind::Rejected(_) => return Err(malformed("reply", "unexpected rejection")),
 }

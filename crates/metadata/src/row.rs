@@ -5,6 +5,7 @@ use std::{fmt, ops};
 
 use crate::broker::Broker;
 use crate::dedup::DedupEntry;
+use crate::events::Event;
 use crate::group::Group;
 use crate::ids::{FeatureLevel, LogTime};
 use crate::partition::Partition;
@@ -33,6 +34,7 @@ pub enum Row<'a> {
     Dedup(&'a DedupEntry),
     Property(&'a Property),
     Group(&'a Group),
+    Event(&'a Event),
 }
 
 /// The sum of all row hashes, modulo 2^128. It is independent of row order and can be updated

@@ -103,6 +103,7 @@ fn append_row(piece: &mut Vec<u8>, row: Row<'_>) {
         Row::Dedup(row) => Kind::Dedup(row.to_message()),
         Row::Property(row) => Kind::Property(row.to_message()),
         Row::Group(row) => Kind::Group(row.to_message()),
+        Row::Event(row) => Kind::Event(row.to_message()),
     };
     append(piece, kind);
 }

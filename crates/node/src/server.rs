@@ -212,7 +212,7 @@ impl Components {
         tasks.push(tokio::spawn(self.tls.clone().follow(self.reloads.clone())));
         tasks.push(tokio::spawn(self.discovery().run()));
         tasks.extend(file_alarms::spawn(config, self));
-        tasks.extend(self.watch_health());
+        tasks.push(self.watch_health());
         tasks.push(tokio::spawn(dmq_runtime::peer::removal::watch(
             self.handle.clone(),
             Arc::clone(&self.links),

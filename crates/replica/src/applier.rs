@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use dmq_log::{Disk, IoFailure, LogReader, ReadError, SnapshotError, SnapshotStore, crash_point};
-use dmq_metadata::audit::{self, Event};
+use dmq_metadata::audit;
+use dmq_metadata::events::EntryActions;
 use dmq_metadata::{ApplyError, Broker, Change, Changes, Envelope, Image, LogIndex, Outcome};
 use dmq_raft::{Configuration, Entry, EntryId, EntryKind};
 
@@ -35,7 +36,7 @@ pub struct Applier<D: Disk> {
     phase: Phase,
     /// Whether the image serves reads. If so, its position is written to the commit hint.
     readable: bool,
-    /// Only entries after this index produce audit events.
+    /// Only entries after this index are audited.
     audit_after: LogIndex,
 }
 
@@ -63,7 +64,7 @@ struct Chunk {
     rows: u64,
     brokers_changed: bool,
     broker_rows: Vec<Arc<Broker>>,
-    events: Vec<Event>,
+    actions: Vec<EntryActions>,
 }
 
 impl<D: Disk> Applier<D> {
@@ -79,7 +80,7 @@ impl<D: Disk> Applier<D> {
         }
     }
 
-    /// Enables audit events for entries after `index`. Earlier entries are only being replayed.
+    /// Reports the actions of the entries after `index`. Earlier entries are only being replayed.
     #[must_use]
     pub fn auditing_after(mut self, index: LogIndex) -> Self {
         self.audit_after = index;
@@ -245,7 +246,7 @@ impl<D: Disk> Applier<D> {
             feature_level: image.feature_level(),
             log_time: image.log_time(),
         });
-        chunk.events.extend(step.events);
+        chunk.actions.extend(step.actions);
         chunk.entries.push(AppliedEntry {
             id: entry.id(),
             outcome: step.outcome,
@@ -276,7 +277,7 @@ impl<D: Disk> Applier<D> {
                 sets: chunk.sets,
                 view: self.view.clone(),
             }),
-            events: chunk.events,
+            actions: chunk.actions,
             driver: vec![DriverInput::Applied(batch)],
         }
     }
@@ -325,22 +326,19 @@ impl<D: Disk> Applier<D> {
 struct Step {
     outcome: Option<Outcome>,
     changes: Changes,
-    events: Vec<Event>,
+    actions: Option<EntryActions>,
 }
 
 fn apply_command(image: &mut Image, entry: &Entry, is_audited: bool) -> Result<Step, String> {
     let index = entry.index;
     let envelope = Envelope::decode(&entry.payload)
         .map_err(|error| format!("failed to decode entry {index}: {error}"))?;
-    let before = (is_audited && audit::may_have_events(&envelope.command)).then(|| image.clone());
     let applied = dmq_metadata::apply(image, index, &envelope).map_err(failure)?;
-    let events = before.map_or_else(Vec::new, |before| {
-        audit::events(&before, image, &envelope.principal, &applied.changes.rows)
-    });
+    let is_logged = is_audited && applied.actions.actions.iter().any(audit::is_logged);
     Ok(Step {
         outcome: Some(applied.outcome),
         changes: applied.changes,
-        events,
+        actions: is_logged.then_some(applied.actions),
     })
 }
 
@@ -356,7 +354,7 @@ fn advance(image: &mut Image, index: LogIndex) -> Result<Step, String> {
     Ok(Step {
         outcome: None,
         changes,
-        events: Vec::new(),
+        actions: None,
     })
 }
 

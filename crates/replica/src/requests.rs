@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use dmq_metadata::liveness::Heartbeat;
-use dmq_metadata::{BrokerEpoch, BrokerId, Envelope, Incarnation, Outcome};
+use dmq_metadata::{BrokerEpoch, BrokerId, Envelope, Incarnation, Outcome, Principal};
 use dmq_raft::{Configuration, EntryId, LogIndex, MemberId, MembershipChange, NodeId, Term};
 
 /// A command to append to the log.
@@ -92,12 +92,14 @@ pub struct InitializeRequest {
 }
 
 /// A request to transfer leadership to another voter.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TransferRequest {
     /// The next controller, or `None` to pick the best voter.
     pub to: Option<NodeId>,
     /// If set, the transfer is rejected in any other term.
     pub expected_term: Option<Term>,
+    /// If set, the request is recorded in the event history.
+    pub actor: Option<Principal>,
 }
 
 /// The controller and term after a transfer.
@@ -113,6 +115,8 @@ pub struct MembershipRequest {
     pub change: MembershipChange,
     /// The index that the caller expects the latest committed configuration to have.
     pub expected: LogIndex,
+    /// If set, the change is recorded in the event history.
+    pub actor: Option<Principal>,
 }
 
 /// A configuration and the index of its entry.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use dmq_metadata::{BrokerId, FeatureLevel, Incarnation, LogTime};
 use dmq_raft::{Configuration, EntryId, LogIndex, MemberId, NodeId, PeerStatus, Role, Term};
 
-use crate::{AlarmKind, Claim, FenceReason, FenceReasons, HeldBroker, ProjectionHealth, ReportRow};
+use crate::{AlarmKind, Claim, FenceReason, HeldBroker, ProjectionHealth, ReportRow};
 
 /// The identity stored in a member's data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,8 +75,6 @@ pub struct Status {
     pub held_brokers: Vec<HeldBroker>,
     /// Whether commands that may move partition leadership are rejected.
     pub is_leadership_frozen: bool,
-    /// Empty unless this member is the controller.
-    pub fence_reasons: FenceReasons,
     /// The brokers that send heartbeats but are not ready yet, for example because they are
     /// recovering their logs. Empty unless this member is the controller.
     pub starting_brokers: Vec<BrokerId>,
@@ -120,7 +118,6 @@ impl Status {
             alarms: BTreeMap::new(),
             claim: None,
             held_brokers: Vec::new(),
-            fence_reasons: FenceReasons::default(),
             is_leadership_frozen: false,
             starting_brokers: Vec::new(),
             is_shutdown_delayed: false,

@@ -100,6 +100,7 @@ impl<Q: WriteParams, B> Write<Q, B> {
                 query::Ack::Projected => Ack::Projected,
             },
             timeout: timeout(self.query.timeout_ms())?,
+            evidence: Vec::new(),
         })
     }
 

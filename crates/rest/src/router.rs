@@ -24,9 +24,9 @@ use crate::http::{controller_port, sized};
 use crate::openapi::{Description, describe_errors};
 use crate::routes::{
     batch, broker_health, broker_probes, brokers, changes, cluster, cluster_health, configs,
-    controller, events, features, health, jobs, kafka, load, log_ends, membership, partitions,
-    plans, probes, progress, quarantine, quorum, quorum_health, sizes, snapshots, summary, topics,
-    transaction, ui,
+    controller, events, features, health, history, jobs, kafka, load, log_ends, membership,
+    partitions, plans, probes, progress, quarantine, quorum, quorum_health, sizes, snapshots,
+    summary, topics, transaction, ui,
 };
 use crate::state::{App, Routes};
 use crate::{Surface, java};
@@ -151,6 +151,7 @@ fn metadata_routes() -> Vec<Routes> {
         log_ends::routes(),
         configs::routes(),
         changes::routes(),
+        history::routes(),
         cluster::routes(),
         cluster_health::routes(),
         quorum::routes(),

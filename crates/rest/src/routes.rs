@@ -17,6 +17,7 @@ pub(crate) mod event_log;
 pub(crate) mod events;
 pub(crate) mod features;
 pub(crate) mod health;
+pub(crate) mod history;
 pub(crate) mod jobs;
 pub(crate) mod kafka;
 pub(crate) mod load;

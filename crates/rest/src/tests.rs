@@ -15,6 +15,7 @@ mod events;
 mod eviction;
 mod fake;
 mod golden;
+mod history;
 mod jobs;
 mod kafka_controller;
 mod kafka_state;

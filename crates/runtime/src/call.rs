@@ -76,6 +76,7 @@ mod tests {
         let change = MembershipRequest {
             change: MembershipChange::RemoveLearner(NodeId(4)),
             expected: LogIndex(1),
+            actor: None,
         };
         let change = |reply| DriverInput::ChangeMembership(change, reply);
         assert_eq!(error_on_exit(change).await, RequestError::OutcomeUnknown);

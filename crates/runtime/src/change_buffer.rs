@@ -203,7 +203,11 @@ impl Names<'_> {
             Change::PutTopic(topic) => topic.name.clone(),
             Change::PutPartition(partition) => self.name(partition.topic_id)?,
             Change::DeleteTopic(id) => self.name(*id)?,
-            Change::DeletePartitions(_) | Change::PutDedup(_) | Change::DeleteDedup(_) => {
+            Change::DeletePartitions(_)
+            | Change::PutDedup(_)
+            | Change::DeleteDedup(_)
+            | Change::PutEvent(_)
+            | Change::DeleteEvent(_) => {
                 return None;
             }
             // No reader sees a plan, which would evict the changes that readers need.

@@ -8,6 +8,7 @@ mod activity;
 pub mod balancer;
 pub mod broker_configs;
 mod crashes;
+mod history;
 mod holds;
 pub mod jobs;
 pub mod kafka;
@@ -73,7 +74,10 @@ impl Controller {
     ) -> Vec<JoinHandle<()>> {
         let handle = || self.handle.clone();
         let driver = || self.driver.clone();
+        let health = Arc::clone(&self.health);
+        let record = move |tenure| history::run(tenure, Arc::clone(&health));
         let mut tasks = vec![
+            tokio::spawn(Tenure::each(handle(), record)),
             tokio::spawn(Tenure::each(handle(), balancer::run)),
             tokio::spawn(Tenure::each(handle(), registration::run)),
             tokio::spawn(Tenure::each(handle(), noop_writer::run_for_kafka)),

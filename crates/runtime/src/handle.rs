@@ -11,6 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use dmq_log::SnapshotInfo;
+use dmq_metadata::events::Evidence;
 use dmq_metadata::{Command, Envelope, Idempotency, Image, LogIndex, LogTime, Outcome, Principal};
 use dmq_replica::{
     Ack, CommittedWrite, Heartbeat, HeartbeatOutcome, InitializeRequest, Membership,
@@ -39,6 +40,8 @@ pub struct CommandRequest {
     /// How long to wait before reporting an unknown outcome. Defaults to 10 s or five election
     /// timeouts, whichever is longer.
     pub timeout: Option<Duration>,
+    /// Why the controller has decided on the command, for its events.
+    pub evidence: Vec<Evidence>,
 }
 
 impl CommandRequest {
@@ -51,6 +54,7 @@ impl CommandRequest {
             idempotency: None,
             ack: Ack::Applied,
             timeout: None,
+            evidence: Vec::new(),
         }
     }
 
@@ -65,6 +69,7 @@ impl CommandRequest {
             seed,
             is_admin: self.is_admin,
             state_budget: None,
+            evidence: self.evidence,
             command: self.command,
         }
     }

@@ -8,7 +8,7 @@ mod assessment;
 mod events;
 mod report;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,8 @@ use dmq_api::rest::health::{ExplainedEvents, QuorumHealth};
 use dmq_api::rest::quorum::DiskResponse;
 use dmq_controller::health::quorum::{MissingVerdict, QuorumAssessment};
 pub use dmq_controller::stalls::{Evidence, Finding, Obstacle};
-use dmq_metadata::{Brokers, LogIndex, MemberId, StateCounts};
+use dmq_metadata::events::EntryActions;
+use dmq_metadata::{LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
 use dmq_settings::quorum::{MemberState, disk_percent_used};
 use tokio::sync::watch;
@@ -104,7 +105,6 @@ impl Health {
         Some(ControllerReport {
             verdict: assessment.verdict,
             findings: assessment.findings,
-            fencings: report::fencings(status),
             broker_addresses: self.broker_addresses.borrow().clone(),
         })
     }
@@ -133,6 +133,22 @@ impl Health {
 
     pub fn events(&self) -> ExplainedEvents {
         self.observations().events.history()
+    }
+
+    /// Adds the health events of an entry that this node has just applied. It runs on the applier,
+    /// and so must not log.
+    pub fn observe(&self, entry: &EntryActions) {
+        let time = Some(entry.time.0).filter(|time| *time > 0);
+        let time = time.unwrap_or_else(|| now().0);
+        let mut observations = self.observations();
+        for action in &entry.actions {
+            observations.events.observe(action, time);
+        }
+    }
+
+    /// Returns the node IDs of the members whose last health event is `MemberLost`.
+    pub(crate) fn lost_members(&self) -> BTreeSet<u32> {
+        self.observations().events.lost.clone()
     }
 
     /// Counts the partition states in `view` on a blocking thread, unless they have already been
@@ -223,7 +239,6 @@ pub async fn watch_members(
         {
             let mut observations = health.observations();
             let assessment = report.map(|report| {
-                observations.events.explain(&report.fencings);
                 health
                     .broker_addresses
                     .send_replace(report.broker_addresses);
@@ -238,7 +253,6 @@ pub async fn watch_members(
         let status = handle.status();
         let verdict = health.verdict(&status, &tls);
         let mut observations = health.observations();
-        observations.events.explain(&report::fencings(&status));
         observations.events.observe_members(&verdict, now().0);
     }
 }
@@ -261,37 +275,6 @@ async fn poll(
             tracing::debug!(%error, "failed to get the controller's health report");
             Err(error.into())
         }
-    }
-}
-
-/// Records changes to the brokers, until the node exits. The log that is replayed at startup
-/// produces no events, because those changes are not new.
-pub async fn watch_brokers(health: Arc<Health>, handle: Handle) {
-    let mut status = handle.watch_status();
-    let mut seen: Option<Brokers> = None;
-    while status.changed().await.is_ok() {
-        if !status.borrow_and_update().ready {
-            continue;
-        }
-        let brokers = handle.view().image.broker_rows().clone();
-        if seen.as_ref().is_some_and(|seen| seen.ptr_eq(&brokers)) {
-            continue;
-        }
-        let sessions = brokers
-            .values()
-            .map(|broker| (broker.id.0, (broker.epoch.0, broker.fenced)))
-            .collect();
-        let mut observations = health.observations();
-        observations.events.observe_brokers(sessions, now().0);
-        if let Some(before) = &seen {
-            observations
-                .events
-                .observe_directories(before, &brokers, now().0);
-            observations
-                .events
-                .observe_quarantines(before, &brokers, now().0);
-        }
-        seen = Some(brokers);
     }
 }
 

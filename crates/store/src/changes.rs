@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use dmq_metadata::events::{Event, EventId};
 use dmq_metadata::{
     Broker, BrokerId, Change, Changes, DedupEntry, DedupKey, Group, Partition, PartitionId,
     PartitionKey, Property, PropertyKey, Topic, TopicId,
@@ -28,6 +29,8 @@ pub struct RowChanges {
     pub properties: BTreeMap<PropertyKey, Option<Arc<Property>>>,
     /// Consumer groups to write. `None` deletes the row.
     pub groups: BTreeMap<String, Option<Arc<Group>>>,
+    /// Events to write, which are all new. `None` deletes the row.
+    pub events: BTreeMap<EventId, Option<Arc<Event>>>,
 }
 
 impl RowChanges {
@@ -77,6 +80,8 @@ impl RowChanges {
             Change::DeleteProperty(key) => drop(self.properties.insert(key.clone(), None)),
             Change::PutGroup(row) => drop(self.groups.insert(row.id(), Some(Arc::clone(row)))),
             Change::DeleteGroup(id) => drop(self.groups.insert(id.clone(), None)),
+            Change::PutEvent(row) => drop(self.events.insert(row.id, Some(Arc::clone(row)))),
+            Change::DeleteEvent(id) => drop(self.events.insert(*id, None)),
         }
     }
 
@@ -88,6 +93,11 @@ impl RowChanges {
         }
     }
 
+    pub(crate) fn deleted_events(&self) -> impl Iterator<Item = EventId> {
+        let deleted = self.events.iter().filter(|(_, row)| row.is_none());
+        deleted.map(|(id, _)| *id)
+    }
+
     /// Returns a lower bound on the number of rows that these changes touch.
     pub fn len(&self) -> usize {
         let puts =
@@ -96,7 +106,7 @@ impl RowChanges {
             + self.deleted_partitions.len()
             + self.deleted_brokers.len()
             + self.deleted_dedup.len();
-        puts + deletes + self.properties.len() + self.groups.len()
+        puts + deletes + self.properties.len() + self.groups.len() + self.events.len()
     }
 
     /// Whether there is nothing to write, as after no-ops and rejected commands.

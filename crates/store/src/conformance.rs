@@ -109,6 +109,7 @@ macro_rules! conformance_tests {
             empty_database_is_rebuilt
             rows_match_the_image_for_any_batch_size
             controller_rows_round_trip
+            dropped_events_are_deleted
             offline_and_recovering_partitions_round_trip
             kafka_rows_round_trip
             quarantines_round_trip

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
+use dmq_metadata::events::{Event, EventId};
 use dmq_metadata::{
     Broker, BrokerId, DedupEntry, DedupKey, Group, Image, LogIndex, Partition, PartitionId,
     PartitionKey, Property, PropertyKey, Row, Settings, StateHash, Topic, TopicId, TopicName,
@@ -60,6 +61,7 @@ struct Rows {
     dedup: BTreeMap<DedupKey, Arc<DedupEntry>>,
     properties: BTreeMap<PropertyKey, Arc<Property>>,
     groups: BTreeMap<String, Arc<Group>>,
+    events: BTreeMap<EventId, Arc<Event>>,
 }
 
 impl MemoryDatabase {
@@ -327,6 +329,7 @@ impl Rows {
         self.dedup.extend(changes.dedup.clone());
         set(&mut self.properties, &changes.properties);
         set(&mut self.groups, &changes.groups);
+        set(&mut self.events, &changes.events);
     }
 
     fn drop_topic(&mut self, id: TopicId) {
@@ -362,7 +365,8 @@ impl Rows {
             .chain(self.brokers.values().map(|row| Row::Broker(row)))
             .chain(self.dedup.values().map(|row| Row::Dedup(row)))
             .chain(self.properties.values().map(|row| Row::Property(row)))
-            .chain(self.groups.values().map(|row| Row::Group(row)));
+            .chain(self.groups.values().map(|row| Row::Group(row)))
+            .chain(self.events.values().map(|row| Row::Event(row)));
         rows.map(|row| row_hash(row, at.feature_level)).sum()
     }
 }

@@ -29,7 +29,7 @@ use crate::store::Claim;
 use crate::{Batch, Checkpoint, DatabaseState, Owner, RowChanges, SCHEMA_VERSION, StoreError};
 
 /// The store's tables as of [`SCHEMA_VERSION`].
-const TABLES: [&str; 8] = [
+const TABLES: [&str; 9] = [
     "node_meta",
     "topics",
     "topic_configs",
@@ -38,6 +38,7 @@ const TABLES: [&str; 8] = [
     "request_dedup",
     "cluster_properties",
     "consumer_groups",
+    "cluster_events",
 ];
 
 /// The columns and types that the migrations create, and the keys that upserts rely on.
@@ -84,6 +85,10 @@ impl Dialect for Target {
         (
             "eligible replicas",
             include_str!("../migrations/postgres/0003_eligible_replicas.sql"),
+        ),
+        (
+            "events",
+            include_str!("../migrations/postgres/0004_events.sql"),
         ),
     ];
     const BEGIN: &'static str = "BEGIN";

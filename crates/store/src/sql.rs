@@ -40,7 +40,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const CLAIM_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Uses `DELETE` instead of `TRUNCATE`, so that readers see the old rows until the commit.
-const DELETE_ROWS: [&str; 7] = [
+const DELETE_ROWS: [&str; 8] = [
     "DELETE FROM topics",
     "DELETE FROM topic_configs",
     "DELETE FROM partitions",
@@ -48,6 +48,7 @@ const DELETE_ROWS: [&str; 7] = [
     "DELETE FROM request_dedup",
     "DELETE FROM cluster_properties",
     "DELETE FROM consumer_groups",
+    "DELETE FROM cluster_events",
 ];
 
 /// A store backed by the SQL database `D`.

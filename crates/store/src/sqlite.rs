@@ -90,6 +90,10 @@ impl Dialect for DatabaseFile {
             "eligible replicas",
             include_str!("../migrations/sqlite/0003_eligible_replicas.sql"),
         ),
+        (
+            "events",
+            include_str!("../migrations/sqlite/0004_events.sql"),
+        ),
     ];
     const BEGIN: &'static str = "BEGIN IMMEDIATE";
     const BEGIN_AUDIT: &'static str = "BEGIN";

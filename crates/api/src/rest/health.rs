@@ -275,7 +275,7 @@ pub struct MemberHealth {
     pub state: String,
     /// The member's REST URL, if known.
     pub url: Option<String>,
-    /// Number of entries by which the member is behind the controller.
+    /// Number of entries by which the member is behind the controller, if that is known.
     pub lag: Option<u64>,
     /// The member's release. Null if it is down or too old to report it.
     pub version: Option<String>,

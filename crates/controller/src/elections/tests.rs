@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use dmq_ids::Rng;
 use dmq_metadata::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
+use dmq_metadata::events::EventKind;
 use dmq_metadata::fixtures::{Cluster, assigned, by_name, kafka_broker, reassign, serving_at, set};
 use dmq_metadata::longest_log::LogEnd;
 use dmq_metadata::{
@@ -78,12 +79,13 @@ impl Scene {
     }
 
     fn run(&mut self, command: Command) {
-        let (before, envelope) = (self.cluster.image.clone(), self.cluster.envelope(command));
+        let envelope = self.cluster.envelope(command);
         assert_eq!(Envelope::decode(&envelope.encode()).as_ref(), Ok(&envelope));
         let applied = self.cluster.apply(&envelope);
         applied.outcome.unwrap();
-        let (after, rows) = (&self.cluster.image, &applied.changes.rows);
-        if let Some(event) = audit::events(&before, after, &envelope.principal, rows).last() {
+        let mut lines = audit::lines(&applied.actions);
+        lines.retain(|line| line.kind != EventKind::LogComparisonSet);
+        if let Some(event) = lines.last() {
             self.event = event.to_string();
         }
     }

@@ -169,8 +169,10 @@ fn problems(status: &Status, member: &MemberObservation<'_>) -> Vec<BrokerProble
     let mut problems = Vec::new();
     let mut report = |summary: String, advice| problems.push(finding(summary).with_advice(advice));
     if votes && member.state == MemberState::Behind {
-        let lag = lag(status, member.id).unwrap_or_default();
-        let summary = format!("node {id} is {lag} entries behind");
+        let summary = match lag(status, member.id) {
+            Some(lag) => format!("node {id} is {lag} entries behind"),
+            None => format!("node {id} has not caught up"),
+        };
         report(summary, "check its disk and network");
     } else if votes && member.state == MemberState::Down {
         let summary = format!("node {id} is not responding to the controller");
@@ -215,7 +217,8 @@ fn is_voter(status: &Status, member: MemberId) -> bool {
     members.voters.contains(&member) || members.outgoing.contains(&member)
 }
 
+/// It is unknown until the member has acknowledged an entry to this controller.
 fn lag(status: &Status, member: MemberId) -> Option<u64> {
-    let progress = status.progress(member)?;
+    let progress = status.progress(member).filter(|it| it.matched.0 > 0)?;
     Some(status.last.index.0.saturating_sub(progress.matched.0))
 }

@@ -8,6 +8,7 @@
 
 use std::fmt;
 
+use dmq_metadata::events::Evidence;
 use dmq_metadata::moves::{JobId, Jobs};
 use dmq_metadata::{
     Command, EditMoveJob, Outcome, Principal, Rejection, RejectionCause, Reply, Transaction,
@@ -19,6 +20,7 @@ use dmq_replica::RequestError;
 #[derive(Debug)]
 pub struct Writes {
     pub account: Principal,
+    pub evidence: Vec<Evidence>,
     pub commands: Vec<Command>,
     pub purpose: Purpose,
 }
@@ -75,9 +77,10 @@ impl fmt::Display for WriteError {
 }
 
 impl Writes {
-    pub(super) fn one(account: Principal, command: Command, purpose: Purpose) -> Self {
+    pub(super) fn one(command: Command, purpose: Purpose) -> Self {
         Self {
-            account,
+            account: Principal::controller(),
+            evidence: Vec::new(),
             commands: vec![command],
             purpose,
         }

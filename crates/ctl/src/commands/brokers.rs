@@ -16,6 +16,7 @@ use dmq_api::rest::sizes::BrokerSize;
 use serde::Serialize;
 use serde_json::json;
 
+use crate::commands::events;
 use crate::connect::Connection;
 use crate::hints::has_code;
 use crate::moves;
@@ -222,6 +223,7 @@ async fn get(connection: &Connection, id: u32, format: Format) -> anyhow::Result
             line("")?;
             quarantine::describe(stored)?;
         }
+        events::print_recent(connection, &format!("broker={id}"), format).await?;
         quarantine::warn(&health, Some(id));
     }
     explain_sizes(&[row], &sizes, format);

@@ -7,6 +7,7 @@ use anyhow::{Context as _, bail};
 use clap::Subcommand;
 use dmq_api::rest::jobs::{Job, JobRequest, JobState, JobUpdate, JobWait};
 
+use super::events;
 use crate::connect::Connection;
 use crate::hints::has_code;
 use crate::moves::Watch;
@@ -67,7 +68,8 @@ impl Command {
             Self::List => return format.list(&jobs, &table(&jobs), "jobs"),
             Self::Get(job) => {
                 let job = Box::pin(connection.client.job(find(job)?.id)).await?.body;
-                return format.one(&job, job.id, || show(&job));
+                format.one(&job, job.id, || show(&job))?;
+                return events::print_recent(connection, &format!("job={}", job.id), format).await;
             }
             Self::Wait { job, max_wait } => {
                 Box::pin(Watch::wait(connection, find(job)?.clone(), max_wait)).await?
@@ -147,20 +149,24 @@ fn table(jobs: &[Job]) -> Table {
             or_dash(job.waiting_for.first().map(|it| &it.message)),
             job.owner.clone(),
             bytes_cell(job.throttle),
+            time(job.submitted_at_ms.cast_signed()),
+            or_dash(job.finished_at_ms.map(|at| time(at.cast_signed()))),
         ]
     });
     Table::new(
-        "ID STATE GOAL DONE LEFT TIME-LEFT WAITING-FOR",
-        "OWNER THROTTLE",
+        "ID STATE GOAL DONE LEFT TIME-LEFT WAITING-FOR OWNER THROTTLE SUBMITTED FINISHED",
+        "",
         rows,
     )
 }
 
-/// A finished job has discarded the moves that it did not start.
 pub(crate) fn counts(job: &Job) -> String {
     let done = counted(job.completed_moves, "move");
     if job.state.is_finished() {
-        return format!("{done} done");
+        return match job.failed_moves {
+            0 => format!("{done} done"),
+            left => format!("{done} done and {left} not done"),
+        };
     }
     let (running, left) = (job.running_moves, job.pending_moves + job.failed_moves);
     format!("{done} done, {running} in progress and {left} not started")
@@ -173,6 +179,10 @@ fn show(job: &Job) -> anyhow::Result<()> {
         ("State", job.state.to_string()),
         ("Owner", job.owner.clone()),
         ("Submitted", time(job.submitted_at_ms.cast_signed())),
+        (
+            "Finished",
+            or_dash(job.finished_at_ms.map(|at| time(at.cast_signed()))),
+        ),
         ("Progress", counts(job)),
         ("Copied", or_dash(describe(&job.copy))),
         ("Throttle", or_dash(job.throttle.map(per_second))),

@@ -150,13 +150,14 @@ impl Command {
     }
 }
 
-/// Returns the feature level of release 0.3 if a member runs it. No earlier one can be rebuilt.
+/// Returns the feature level of the oldest earlier release that a member may run. None before 0.3
+/// can be rebuilt.
 fn level_max(cluster: &DmqMetadataCluster) -> Option<u32> {
     let running = cluster.status.as_ref().and_then(|it| it.version.as_ref());
-    let mut versions = running.into_iter().chain(&cluster.spec.version);
-    versions
-        .any(|version| version.starts_with("0.3."))
-        .then_some(7)
+    let versions = || running.into_iter().chain(&cluster.spec.version);
+    let mut releases = [("0.3.", 7), ("0.4.", 8)].into_iter();
+    let oldest = releases.find(|(release, _)| versions().any(|it| it.starts_with(release)));
+    oldest.map(|(_, level)| level)
 }
 
 /// Sends the file to a running member, and names its pod to the operator. Returns the pod's name
@@ -283,7 +284,8 @@ mod tests {
         for (running, wanted, level) in [
             ("0.3.0", "0.4.0", Some(7)),
             ("0.4.0", "0.3.1", Some(7)),
-            ("0.4.0", "0.4.0", None),
+            ("0.4.0", "0.5.0", Some(8)),
+            ("0.5.0", "0.5.0", None),
         ] {
             let cluster = serde_json::json!({
                 "metadata": {}, "spec": {"version": wanted}, "status": {"version": running},

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::execute;
+use super::{Effects, execute};
 use crate::changes::Change;
 use crate::dedup::{DedupEntry, DedupKey, Idempotency};
 use crate::dedup_limits::{KeyedWrite, has_shares};
@@ -21,15 +21,15 @@ const EXPIRED_PER_ENTRY_MAX: usize = 64;
 /// An outcome and, for a deduplicated retry, the index of the original entry.
 type DedupOutcome = (Outcome, Option<LogIndex>);
 
-/// Executes the command unless its idempotency key already has a record. Appends the changes to
-/// `rows`.
+/// Executes the command unless its idempotency key already has a record. Adds the changes to
+/// `effects`.
 pub(super) fn execute_once(
     image: &mut Image,
     envelope: &Envelope,
-    rows: &mut Vec<Change>,
+    effects: &mut Effects,
 ) -> DedupOutcome {
     let Some(idempotency) = &envelope.idempotency else {
-        return (execute(image, envelope, rows), None);
+        return (execute(image, envelope, effects), None);
     };
     let key = DedupKey {
         principal: envelope.principal.clone(),
@@ -44,15 +44,15 @@ pub(super) fn execute_once(
         &envelope.command,
         envelope.state_budget,
     );
-    if let Err(rule) = make_room(image, &write, rows) {
+    if let Err(rule) = make_room(image, &write, &mut effects.rows) {
         if write.may_skip_record(image) {
-            return (execute(image, envelope, rows), None);
+            return (execute(image, envelope, effects), None);
         }
         let code = RejectionCode::TooManyRequests;
         let rejection = Rejection::new(code, "Idempotency-Key", &key.key, &rule);
         return (Err(rejection), None);
     }
-    let outcome = execute(image, envelope, rows);
+    let outcome = execute(image, envelope, effects);
     let entry = DedupEntry {
         key,
         fingerprint: idempotency.fingerprint,
@@ -62,7 +62,7 @@ pub(super) fn execute_once(
     };
     let entry = Arc::new(entry);
     image.put_dedup(&entry);
-    rows.push(Change::PutDedup(entry));
+    effects.rows.push(Change::PutDedup(entry));
     (outcome, None)
 }
 

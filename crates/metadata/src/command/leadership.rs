@@ -60,6 +60,7 @@ impl Command {
             | Self::DeleteGroup(_)
             | Self::RegisterController(_)
             | Self::Noop(_)
+            | Self::RecordEvent(_)
             | Self::EnableKafka(_)
             | Self::SetKafkaVoters(_)
             | Self::UpdateKafkaFeatures(_)

@@ -8,6 +8,7 @@ use super::Image;
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::dedup::{DedupEntry, DedupKey};
+use crate::events::{Event, EventId};
 use crate::group::Group;
 use crate::hash::row_hash;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, TopicId};
@@ -67,6 +68,8 @@ impl Image {
                 Change::DeleteProperty(key) => self.delete_property(key),
                 Change::PutGroup(group) => self.set_group(group.id(), Some(group)),
                 Change::DeleteGroup(id) => self.set_group(id.clone(), None),
+                Change::PutEvent(event) => self.put_event(event),
+                Change::DeleteEvent(id) => self.delete_event(*id),
             }
         }
         Ok(())
@@ -265,6 +268,19 @@ impl Image {
             self.groups.insert(id, Arc::clone(new));
         }
         self.counts.groups = self.groups.len();
+    }
+
+    pub(crate) fn put_event(&mut self, event: &Arc<Event>) {
+        self.hash_in(Row::Event(event));
+        if let Some(old) = self.history.insert(Arc::clone(event)) {
+            self.unhash(Row::Event(&old));
+        }
+    }
+
+    pub(crate) fn delete_event(&mut self, id: EventId) {
+        if let Some(old) = self.history.remove(id) {
+            self.unhash(Row::Event(&old));
+        }
     }
 
     fn hash_in(&mut self, row: Row<'_>) {

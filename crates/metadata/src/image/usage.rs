@@ -139,7 +139,9 @@ impl Image {
                 | Change::DeleteBroker(_)
                 | Change::DeleteGroup(_)
                 | Change::PutDedup(_)
-                | Change::DeleteDedup(_) => (0, None),
+                | Change::DeleteDedup(_)
+                | Change::PutEvent(_)
+                | Change::DeleteEvent(_) => (0, None),
             };
             added += new;
             removed += old.unwrap_or(0);
@@ -155,6 +157,6 @@ fn state_bytes(row: Row<'_>) -> u64 {
         Row::Broker(row) => size::broker(row),
         Row::Property(row) => size::property(row),
         Row::Group(row) => size::group(row),
-        Row::Settings(_) | Row::Dedup(_) => 0,
+        Row::Settings(_) | Row::Dedup(_) | Row::Event(_) => 0,
     }
 }

@@ -24,7 +24,7 @@ const RECENT_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The unclean elections since the last full day without one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UncleanElections {
-    /// In log time, because the entries that fence and unfence brokers carry no wall clock.
+    /// In log time, because the wall clock must not affect a decision.
     pub latest_at: LogTime,
     pub latest_topic: TopicName,
     pub counts: ElectionCounts,
@@ -68,21 +68,13 @@ impl UncleanElections {
 }
 
 impl ElectionCounts {
-    fn count(&mut self, coverage: Coverage) {
+    pub(crate) fn add(&mut self, coverage: Coverage, elections: u64) {
         let count = match coverage {
             Coverage::Complete => &mut self.complete,
             Coverage::Partial => &mut self.partial,
             Coverage::Skipped => &mut self.skipped,
         };
-        *count = count.saturating_add(1);
-    }
-
-    pub(crate) fn minus(self, earlier: Self) -> Self {
-        Self {
-            complete: self.complete.saturating_sub(earlier.complete),
-            partial: self.partial.saturating_sub(earlier.partial),
-            skipped: self.skipped.saturating_sub(earlier.skipped),
-        }
+        *count = count.saturating_add(elections);
     }
 }
 
@@ -99,32 +91,50 @@ impl fmt::Display for ElectionCounts {
     }
 }
 
-/// Returns the change that counts the unclean elections among `changes`, if there are any.
-pub(crate) fn record(image: &Image, envelope: &Envelope, changes: &[Change]) -> Option<Change> {
-    if !image.serves_kafka() || image.feature_level() < FeatureLevel::LONGEST_LOG {
-        return None;
-    }
+/// Whether the cluster stores how its unclean elections were decided.
+pub(crate) fn are_counted(image: &Image) -> bool {
+    image.serves_kafka() && image.feature_level() >= FeatureLevel::LONGEST_LOG
+}
+
+/// Returns the partitions that have an unclean election among `changes`, and how it was decided.
+pub(crate) fn unclean(
+    image: &Image,
+    command: &Command,
+    changes: &[Change],
+) -> BTreeMap<PartitionKey, Coverage> {
+    let mut compared = None;
     let elected = changes.iter().filter_map(|change| match change {
         Change::PutPartition(new) if new.recovery == LeaderRecovery::Recovering => {
             let old = image.partition(new.topic_id, new.partition_id)?;
-            new.is_unclean_successor_of(old)
-                .then_some((new.key(), old.replicas.len()))
+            new.is_unclean_successor_of(old).then_some(old)
         }
         _ => None,
     });
+    let decided = elected.map(|old| {
+        let compared = compared.get_or_insert_with(|| coverages(image, command.clone()));
+        let coverage = match compared.get(&old.key()) {
+            Some(coverage) => *coverage,
+            None if old.replicas.len() == 1 => Coverage::Complete,
+            None => Coverage::Skipped,
+        };
+        (old.key(), coverage)
+    });
     // A batch can write a partition more than once.
-    let elected: BTreeMap<PartitionKey, usize> = elected.collect();
+    decided.collect()
+}
+
+/// Returns the change that counts the unclean elections among `changes`, if there are any.
+pub(crate) fn record(image: &Image, envelope: &Envelope, changes: &[Change]) -> Option<Change> {
+    if !are_counted(image) {
+        return None;
+    }
+    let elected = unclean(image, &envelope.command, changes);
     let (topic, _) = elected.keys().next_back()?;
     let (now, topic) = (image.log_time(), &image.topic_by_id(*topic)?.name);
     let earlier = image.recent_unclean_elections(now);
     let mut counts = earlier.map(|it| it.counts).unwrap_or_default();
-    let compared = coverages(image, envelope.command.clone());
-    for (key, replicas) in &elected {
-        counts.count(match compared.get(key) {
-            Some(coverage) => *coverage,
-            None if *replicas == 1 => Coverage::Complete,
-            None => Coverage::Skipped,
-        });
+    for coverage in elected.values() {
+        counts.add(*coverage, 1);
     }
     let ElectionCounts {
         complete,

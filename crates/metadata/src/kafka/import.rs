@@ -253,6 +253,7 @@ impl Builder {
             seed: 0,
             is_admin: true,
             state_budget: None,
+            evidence: Vec::new(),
             command,
         };
         let index = self.image.index().next();

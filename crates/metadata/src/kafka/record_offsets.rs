@@ -117,7 +117,9 @@ pub fn has_records(change: &Change) -> bool {
         | Change::PutDedup(_)
         | Change::DeleteDedup(_)
         | Change::PutGroup(_)
-        | Change::DeleteGroup(_) => false,
+        | Change::DeleteGroup(_)
+        | Change::PutEvent(_)
+        | Change::DeleteEvent(_) => false,
     }
 }
 

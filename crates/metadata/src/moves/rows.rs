@@ -14,6 +14,7 @@ use crate::ids::{PartitionId, TopicId};
 use crate::image::Image;
 use crate::kafka::MalformedRow;
 use crate::partition::PartitionKey;
+use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCause, RejectionCode};
 use crate::scope::Scope;
 use crate::size;
@@ -74,6 +75,11 @@ impl Jobs {
 }
 
 impl MoveJob {
+    /// Returns the job without its moves, or `None` if the row is one of those.
+    pub(crate) fn from_header(row: &Property) -> Option<Self> {
+        (!row.name.contains('/')).then(|| parse(&row.value))?
+    }
+
     pub(super) fn header_row(&self) -> Change {
         row(&self.id.to_string(), Some(self))
     }

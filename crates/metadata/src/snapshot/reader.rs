@@ -6,6 +6,7 @@ use super::{RECORD_SIZE_MAX, SnapshotError};
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::dedup::{DedupEntry, DedupKey};
+use crate::events::{Event, EventId};
 use crate::group::Group;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, TopicId};
 use crate::image::Image;
@@ -56,6 +57,7 @@ enum Position {
     Dedup(DedupKey),
     Property(PropertyKey),
     Group(String),
+    Event(EventId),
 }
 
 /// The reason that a record is invalid. [`SnapshotError`] adds its location.
@@ -232,6 +234,10 @@ impl PartialImage {
             Kind::Group(row) => {
                 let row = Arc::<Group>::from_message(row)?;
                 (Position::Group(row.id()), Change::PutGroup(row))
+            }
+            Kind::Event(row) => {
+                let row = Arc::<Event>::from_message(row)?;
+                (Position::Event(row.id), Change::PutEvent(row))
             }
         };
         self.check_order(position)?;

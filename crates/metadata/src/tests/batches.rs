@@ -149,9 +149,10 @@ fn deleted_and_reassigning_partitions_count_towards_batch_limit() {
         batch((0..OPERATIONS_MAX).map(alter).collect())
     };
     cluster.expect_rejection(edits("a"), InvalidPartitions, "body");
-    let applied = cluster.apply(&cluster.envelope(edits("b")));
+    let mut rows = cluster.apply(&cluster.envelope(edits("b"))).changes.rows;
+    rows.retain(|row| !matches!(row, crate::Change::PutEvent(_)));
     assert_eq!(
-        applied.changes.rows,
+        rows,
         [crate::Change::PutTopic(cluster.topic("b"))],
         "the topic row should be written only once"
     );

@@ -227,9 +227,12 @@ fn random_commands_never_grow_the_state_beyond_the_budget() {
             );
             let is_exempt = is_exempt || is_kafka_state || has_election_settings(&command);
             let before = cluster.image.state_bytes();
+            let elections = cluster.image.unclean_elections();
             let field = cluster.run(command.clone()).err().and_then(|it| it.field);
             rejected += u32::from(field.as_deref() == Some("stateBytes"));
             let after = cluster.image.state_bytes();
+            // The first unclean election adds the row that counts them.
+            let is_exempt = is_exempt || cluster.image.unclean_elections() > elections;
             assert!(
                 is_exempt || after <= before.max(budget),
                 "seed {seed}: {command:?}"

@@ -22,7 +22,7 @@ fn grow(count: u32, replicas: Option<&[u32]>) -> Command {
 #[test]
 fn cordon_is_idempotent_and_requires_a_registered_broker() {
     let mut cluster = Cluster::with_brokers(1);
-    let hash = cluster.image.state_hash();
+    let hash = cluster.hash_without_events();
     for cordoned in [true, false] {
         for changed in [true, false] {
             let reply = cluster.expect(cordon(1, cordoned));
@@ -31,7 +31,7 @@ fn cordon_is_idempotent_and_requires_a_registered_broker() {
         }
         cluster.expect_rejection(cordon(2, cordoned), BrokerIdNotRegistered, "brokerId");
     }
-    assert_eq!(cluster.image.state_hash(), hash);
+    assert_eq!(cluster.hash_without_events(), hash);
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn demoted_brokers_are_placed_last_and_lead_only_if_no_other_can() {
 #[test]
 fn demotion_keeps_a_cordon_and_ends_with_it() {
     let mut cluster = Cluster::with_brokers(1);
-    let hash = cluster.image.state_hash();
+    let hash = cluster.hash_without_events();
     for cordoned in [false, true] {
         cluster.expect(cordon(1, cordoned));
         for changed in [true, false] {
@@ -174,7 +174,7 @@ fn demotion_keeps_a_cordon_and_ends_with_it() {
         assert_eq!(cluster.image.accepts_replicas(BrokerId(1)), !cordoned);
         assert!(!cluster.image.accepts_leadership(BrokerId(1)));
         assert_eq!(cluster.expect(cordon(1, false)), Reply::CordonSet(true));
-        assert_eq!(cluster.image.state_hash(), hash);
+        assert_eq!(cluster.hash_without_events(), hash);
     }
 }
 

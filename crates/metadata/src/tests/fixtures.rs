@@ -7,10 +7,18 @@ use crate::{
     Applied, BrokerEpoch, BrokerFeatures, BrokerId, BrokerIncarnation, Command, ConfigAction,
     CreatePartitions, DeleteTopic, Election, FeatureLevel, Fingerprint, FlagName, Idempotency,
     IdempotencyKey, LeaderEpoch, LeaderRecovery, Operation, Partition, PartitionEpoch, PartitionId,
-    Rack, RegisterBroker, Rejection, RejectionCode, TopicConfigs, UpdateLeader, UpdatePartition,
+    Rack, RegisterBroker, Rejection, RejectionCode, Row, StateHash, TopicConfigs, UpdateLeader,
+    UpdatePartition, row_hash,
 };
 
 impl Cluster {
+    /// Returns a hash that is the same again once a change has been undone.
+    pub(crate) fn hash_without_events(&self) -> StateHash {
+        let rows = self.image.rows();
+        let rows = rows.filter(|row| !matches!(row, Row::Event(_)));
+        rows.map(|row| row_hash(row, FeatureLevel::MAX)).sum()
+    }
+
     /// Runs a command, and asserts that it is rejected and changes no rows.
     pub(crate) fn reject(&mut self, command: Command) -> Rejection {
         let before = self.image.clone();

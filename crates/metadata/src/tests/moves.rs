@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use dmq_ids::Rng;
 use uuid::Uuid;
 
-use super::fixtures::{Cluster, assigned, brokers, by_name, reassign, reassignment};
+use super::fixtures::{Cluster, assigned, brokers, by_name, reassign, reassignment, topic_id};
 use crate::moves::{
     CheckKind, DETAILS_MAX, EDIT_MOVES_MAX, EDIT_PAGES_MAX, Goal, GoalKind, JobEdit, JobId,
     JobSpec, JobState, Jobs, Move, MoveJob, PAGE_MOVES, Progress, Slot, check_budget,
@@ -385,22 +385,71 @@ fn rows_keep_their_format() {
 }
 
 #[test]
-fn audit_log_has_a_pause_but_no_step() {
+fn audit_log_has_a_move_and_a_pause_but_no_progress() {
     let mut cluster = with_job(1);
     let mut lines = Vec::new();
     for command in [
         start(&cluster, 0, &[2]),
         command(enter(JOB, JobState::Paused)),
     ] {
-        let (before, envelope) = (cluster.image.clone(), cluster.envelope(command));
-        let rows = cluster.apply(&envelope).changes.rows;
-        let events = audit::events(&before, &cluster.image, &envelope.principal, &rows);
+        let envelope = cluster.envelope(command);
+        let events = audit::lines(&cluster.apply(&envelope).actions);
         lines.extend(events.iter().map(ToString::to_string));
     }
     assert_eq!(
         lines,
-        [r#"set move job 7 (Rebalance by "anonymous") to PAUSED"#]
+        [
+            "started the reassignment of partition orders:0 ([1] to [2])",
+            r#"set move job 7 (Rebalance by "anonymous") to PAUSED"#
+        ]
     );
+}
+
+#[test]
+fn submission_records_what_the_job_is_for() {
+    let mut cluster = Cluster::with_brokers(2);
+    let goal = Goal {
+        kind: GoalKind::Drain,
+        brokers: brokers(&[1, 2]),
+        topics: vec!["a*".to_owned()],
+        ..Goal::default()
+    };
+    let mut edit = submit(JOB);
+    edit.spec = Some(JobSpec::new(Principal::anonymous(), goal));
+    cluster.expect(command(edit));
+    let event = cluster.image.history().range(..).next_back().unwrap();
+    assert_eq!(event.evidence, "brokers 1, 2; topics a*");
+}
+
+#[test]
+fn cancelled_move_is_an_event_of_its_job_and_of_the_client() {
+    let mut cluster = with_job(1);
+    let key = (topic_id("orders"), PartitionId(0));
+    let mut edit = job(&cluster).edit();
+    edit.run = vec![Move::new(key, brokers(&[1]), brokers(&[2]))];
+    cluster.expect(command(edit));
+    cluster.expect(reassign("orders", 0, &[2]));
+    let mut cancel = cluster.envelope(reassign("orders", 0, &[]));
+    cancel.principal = Principal::parse("User:bob").unwrap();
+    cluster.apply(&cancel);
+    let mut fail = job(&cluster).edit();
+    (fail.settle, fail.discard) = (vec![key], true);
+    fail.state = Some(JobState::Failed);
+    fail.progress.insert(Progress::default()).error = Some("cancelled:\n  orders:0".to_owned());
+    cluster.expect(command(fail));
+
+    let of_job = cluster.image.history().range(..);
+    let of_job: Vec<_> = of_job.filter(|event| event.job == Some(JOB)).collect();
+    let kinds: Vec<&str> = of_job.iter().map(|event| event.kind.as_str()).collect();
+    let expected = [
+        "JOB_SUBMITTED",
+        "REASSIGNMENT_STARTED",
+        "REASSIGNMENT_CANCELLED",
+        "JOB_FAILED",
+    ];
+    assert_eq!(kinds, expected);
+    assert_eq!(of_job[2].actor, cancel.principal);
+    assert_eq!(of_job[3].evidence, "cancelled:   orders:0");
 }
 
 #[test]

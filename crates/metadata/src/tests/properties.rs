@@ -269,6 +269,7 @@ struct Rows {
     dedup: BTreeMap<DedupKey, Arc<DedupEntry>>,
     properties: BTreeMap<crate::PropertyKey, Arc<crate::Property>>,
     groups: BTreeMap<String, Arc<crate::Group>>,
+    events: BTreeMap<crate::events::EventId, Arc<crate::events::Event>>,
 }
 
 impl Rows {
@@ -296,6 +297,8 @@ impl Rows {
                 Change::DeleteProperty(key) => assert!(self.properties.remove(&key).is_some()),
                 Change::PutGroup(row) => drop(self.groups.insert(row.id(), row)),
                 Change::DeleteGroup(id) => assert!(self.groups.remove(&id).is_some()),
+                Change::PutEvent(row) => assert!(self.events.insert(row.id, row).is_none()),
+                Change::DeleteEvent(id) => assert!(self.events.remove(&id).is_some()),
             }
         }
     }
@@ -308,6 +311,7 @@ impl Rows {
             .chain(self.dedup.values().map(|row| Row::Dedup(row)))
             .chain(self.properties.values().map(|row| Row::Property(row)))
             .chain(self.groups.values().map(|row| Row::Group(row)))
+            .chain(self.events.values().map(|row| Row::Event(row)))
             .collect()
     }
 }

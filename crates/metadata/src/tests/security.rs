@@ -133,7 +133,10 @@ fn state_budget_rejects_new_rows_but_not_deletions() {
         assert_eq!(records(&mut cluster, command.clone()), 1);
         assert_eq!(records(&mut cluster, command), 0);
     }
-    assert_eq!(cluster.image.state_hash(), serving(0).image.state_hash());
+    assert_eq!(
+        cluster.hash_without_events(),
+        serving(0).hash_without_events()
+    );
 }
 
 #[test]

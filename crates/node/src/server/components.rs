@@ -164,6 +164,7 @@ impl Components {
             changes: Arc::clone(&running.changes),
             observer: Box::new(move |feed| kafka.iter().for_each(|kafka| kafka.record(feed))),
             audit: threads::AuditLog::spawn(threads)?,
+            health: Arc::clone(&self.controller.health),
             feed,
             driver: driver.clone(),
             metrics: Arc::clone(metrics),
@@ -273,13 +274,12 @@ impl Components {
         })
     }
 
-    /// Spawns the tasks that follow the health of the members and brokers.
-    pub(super) fn watch_health(&self) -> [JoinHandle<()>; 2] {
+    /// Spawns the task that follows the health of the members.
+    pub(super) fn watch_health(&self) -> JoinHandle<()> {
         let (links, own) = (Arc::clone(&self.links), Arc::clone(&self.own));
         let (health, handle) = (Arc::clone(&self.controller.health), self.handle.clone());
-        let brokers = health::watch_brokers(Arc::clone(&health), handle.clone());
         let members = health::watch_members(health, handle, links, own, self.tls.clone());
-        [tokio::spawn(members), tokio::spawn(brokers)]
+        tokio::spawn(members)
     }
 
     /// Waits until the driver or another component ends the node. The driver's reason takes

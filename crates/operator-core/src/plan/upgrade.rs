@@ -14,10 +14,6 @@ use crate::observed::{Leader, Member, Problem};
 /// `major.minor.patch`.
 type Release = (u64, u64, u64);
 
-/// The previous minor release and its highest feature level. The nodes cannot report that their
-/// release has added no level, in which case a rollback is always safe.
-const PREVIOUS_RELEASE: ((u64, u64), u32) = ((0, 4), 8);
-
 /// Returns why the requested version is rejected, if it is. The comparison uses the lowest running
 /// version, so that an unfinished rolling update can be reverted.
 pub(super) fn rejected(view: &View<'_>) -> Option<Problem> {
@@ -107,12 +103,11 @@ pub(super) fn release_of_name<'a>(view: &View<'a>) -> Option<&'a str> {
 fn broken_rule(from: Release, to: Release, levels: Option<&FeaturesResponse>) -> Option<String> {
     let level = levels.map(|levels| (levels.feature_level, levels.supported_max));
     if to < from {
-        let is_supported = |level| ((to.0, to.1), level) == PREVIOUS_RELEASE;
         return match level {
             None => Some(
                 "a downgrade requires the controller to report the active feature level".to_owned(),
             ),
-            Some((now, newest)) if now >= newest && !is_supported(now) => Some(format!(
+            Some((now, newest)) if now >= newest => Some(format!(
                 "their data is at feature level {now}, which an older release may not support"
             )),
             // The data is still in the previous release's format.
@@ -173,7 +168,7 @@ pub fn release(version: &str) -> Option<Release> {
 
 #[cfg(test)]
 mod tests {
-    use super::{FeaturesResponse, PREVIOUS_RELEASE, broken_rule, may_follow, release};
+    use super::{FeaturesResponse, broken_rule, release};
 
     fn allowed(from: &str, to: &str) -> bool {
         broken_rule(
@@ -202,21 +197,6 @@ mod tests {
             assert!(!allowed_at((3, 3), "0.3.1", to), "{to}");
         }
         assert!(!allowed_at((2, 3), "0.3.1", "0.1.9"), "two releases back");
-    }
-
-    #[test]
-    fn downgrade_is_allowed_from_a_release_that_added_no_feature_level() {
-        assert!(allowed_at((8, 8), "0.5.0", "0.4.0"));
-        assert!(!allowed_at((9, 9), "0.5.0", "0.4.0"));
-        assert!(!allowed_at((8, 8), "0.4.0", "0.3.0"));
-        assert!(!allowed_at((8, 8), "0.6.0", "0.4.0"), "two releases back");
-    }
-
-    #[test]
-    fn previous_release_precedes_the_workspace_version() {
-        let current = release(env!("CARGO_PKG_VERSION")).expect("valid version");
-        let ((major, minor), _) = PREVIOUS_RELEASE;
-        assert!(may_follow((major, minor, 0), current));
     }
 
     #[test]

@@ -63,7 +63,10 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn note_deleted(&mut self, (topic, _): PartitionKey) {
-        self.note(format!("Skipping topic id:{topic}, which was deleted."));
+        self.note(match self.image.history().deleted_topic(topic) {
+            Some(name) => format!("Skipping topic {name}, which was deleted."),
+            None => format!("Skipping the topic with ID {topic}, which was deleted."),
+        });
     }
 
     pub(super) fn set_aside(&mut self, key: PartitionKey, reason: &str) {

@@ -158,6 +158,7 @@ impl Draft<'_> {
     pub(super) fn finish(mut self) -> Step {
         let (job, image) = (self.job, self.image);
         self.edit.discard = job.pending().next().is_some();
+        self.progress.skipped += job.discarded_next() as u64;
         if !job.spec.goal.only_reorders() {
             if let Some(restoration) = min_isr::due(image).pop() {
                 return Step::Write(Box::new(Command::Transaction(restoration)));

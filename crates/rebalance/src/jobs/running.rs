@@ -84,8 +84,9 @@ impl Draft<'_> {
                 if other != job.id {
                     self.progress.lose(1, other);
                 }
-            } else if !is_cancelling {
-                changed.push(name(image, key));
+            } else {
+                self.progress.skipped += 1;
+                changed.extend((!is_cancelling).then(|| name(image, key)));
             }
         }
         // Starting them again would override that client.

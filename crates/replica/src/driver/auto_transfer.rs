@@ -1,6 +1,7 @@
 //! Automatic leadership transfer when the controller cannot write its log or its database is
 //! lagging. The controller stays if no other voter is healthier.
 
+use dmq_metadata::Principal;
 use dmq_raft::{MemberId, NodeId, PeerStatus};
 
 use super::Driver;
@@ -110,6 +111,12 @@ impl Driver {
             let limits = &mut self.transfer.limits;
             limits.next = self.now + RETRY_FACTOR * longest;
             limits.running = Some(reason);
+            let because = match reason {
+                Reason::Full => ", because its log disk is full",
+                Reason::Stalled => ", because its log disk has stalled",
+                Reason::Lagging => ", because its database is lagging",
+            };
+            self.record_transfer(Principal::controller(), to, because);
             self.start_transfer(Some(to), None);
             if !self.transfer.is_running() {
                 self.transfer.limits.aborted();

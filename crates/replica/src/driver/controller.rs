@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use dmq_metadata::{
-    BrokerId, BrokerSession, Command, Envelope, LogTime, Principal, RequestId, WallTime,
-};
+use dmq_metadata::{BrokerId, BrokerSession, Command, Envelope, LogTime, Principal, RequestId};
 use dmq_raft::Term;
 
 use super::Driver;
 use super::image::ImageState;
 use super::sessions::Sessions;
-use crate::{FenceReasons, RequestError, ticks};
+use crate::{RequestError, ticks};
 
 /// How long fencing waits after a crash, so that brokers that crash together are fenced together.
 const CRASH_WINDOW: Duration = Duration::from_millis(100);
@@ -101,13 +99,6 @@ impl Driver {
         }
     }
 
-    pub(super) fn fence_reasons(&self) -> FenceReasons {
-        match &self.controller {
-            ControllerState::Active(active) => active.sessions.reasons(),
-            ControllerState::Follower => FenceReasons::default(),
-        }
-    }
-
     pub(super) fn starting_brokers(&self) -> Vec<BrokerId> {
         match &self.controller {
             ControllerState::Active(active) => active.sessions.starting(&self.image),
@@ -140,15 +131,20 @@ impl Driver {
 
     /// Wraps one of the controller's own commands. The seed only needs to vary between commands.
     pub(super) fn own_envelope(&self, command: Command) -> Envelope {
+        let evidence = match &self.controller {
+            ControllerState::Active(active) => active.sessions.evidence(&command),
+            ControllerState::Follower => Vec::new(),
+        };
         Envelope {
             request_id: RequestId::default(),
             principal: Principal::controller(),
             idempotency: None,
             log_time: LogTime::default(),
-            wall_clock: WallTime::default(),
+            wall_clock: self.wall_clock,
             seed: self.core.term().0.rotate_left(32) ^ self.now,
             is_admin: false,
             state_budget: None,
+            evidence,
             command,
         }
     }

@@ -1,5 +1,7 @@
 //! Leadership transfer: on request, at shutdown, or because another voter is healthier.
 
+use dmq_metadata::events::{EventKind, EventSubject};
+use dmq_metadata::{Principal, RecordEvent};
 use dmq_raft::{AdminOutcome, AdminRejection, Input, NodeId};
 
 use super::Driver;
@@ -32,7 +34,11 @@ impl Driver {
     /// Handles `POST /quorum/leader:transfer`. The controller checks the expected term itself,
     /// because an election can happen between reading the published term and starting the transfer.
     pub(super) fn transfer(&mut self, request: TransferRequest, reply: Reply<TransferOutcome>) {
-        let TransferRequest { to, expected_term } = request;
+        let TransferRequest {
+            to,
+            expected_term,
+            actor,
+        } = request;
         if !self.core.leads() {
             return self.out.fail(reply, self.core.not_controller());
         }
@@ -49,7 +55,23 @@ impl Driver {
         if let Some(error) = self.not_a_voter(to) {
             return self.out.fail(reply, error);
         }
+        let to = to.or_else(|| self.best_successor());
+        if let Some((actor, to)) = actor.zip(to) {
+            self.record_transfer(actor, to, "");
+        }
         self.start_transfer(to, Some(reply));
+    }
+
+    /// Must come before the transfer, during which nothing can be appended. `reason` ends the
+    /// message.
+    pub(super) fn record_transfer(&mut self, actor: Principal, to: NodeId, reason: &str) {
+        let own = self.identity.member.node;
+        let event = RecordEvent {
+            kind: EventKind::TransferRequested,
+            subject: EventSubject::member(own),
+            message: format!("asked node {own} to transfer leadership to node {to}{reason}"),
+        };
+        self.record_event(actor, event);
     }
 
     /// Returns an error that lists the voters if the target is not one of them.

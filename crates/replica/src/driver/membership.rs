@@ -3,10 +3,16 @@
 
 use std::sync::Arc;
 
-use dmq_raft::{AdminOutcome, AdminRejection, EntryId, Input, LogIndex, MemberId, Status, Term};
+use dmq_metadata::RecordEvent;
+use dmq_metadata::events::{EventKind, EventSubject};
+use dmq_raft::{
+    AdminOutcome, AdminRejection, EntryId, Input, LogIndex, MemberId, MembershipChange, Status,
+    Term,
+};
 
 use super::Driver;
 use super::new_voters::Arrival;
+use crate::reply::nodes_of;
 use crate::{Membership, MembershipRequest, Reply, RequestError, Response};
 
 /// Pending changes for which leadership has been confirmed.
@@ -164,7 +170,12 @@ impl Driver {
             let Some(PendingChange { request, reply, .. }) = self.admit_change(pending) else {
                 continue;
             };
-            let MembershipRequest { change, expected } = request;
+            let MembershipRequest {
+                change,
+                expected,
+                actor,
+            } = request;
+            let event = self.event_of(&change);
             match self.step_admin(Input::ChangeMembership { change, expected }) {
                 (_, Some(AdminOutcome::MembershipChanging { index })) => {
                     self.requests.changes.appended.push(AppendedChange {
@@ -173,6 +184,10 @@ impl Driver {
                         certain: false,
                         until: self.now + self.settings.membership_ticks,
                     });
+                    // This precedes the final configuration, which may remove this controller.
+                    if let Some(actor) = actor {
+                        self.record_event(actor, event);
+                    }
                 }
                 (_, Some(AdminOutcome::MembershipUnchanged { .. })) => {
                     self.respond_to_change(reply, &self.core.raft.status());
@@ -183,6 +198,35 @@ impl Driver {
                 }
                 _ => self.out.fail(reply, self.core.not_controller()),
             }
+        }
+    }
+
+    fn event_of(&self, change: &MembershipChange) -> RecordEvent {
+        let (subject, message) = match change {
+            MembershipChange::Voters(voters) => {
+                let old = &self.core.configuration().voters;
+                let (from, to) = (nodes_of(old), nodes_of(voters));
+                let message = if from == to {
+                    let replaced = nodes_of(voters.iter().filter(|voter| !old.contains(voter)));
+                    format!("replaced voter {replaced} with the same node on a new directory")
+                } else {
+                    format!("changed the voters from [{from}] to [{to}]")
+                };
+                (EventSubject::Cluster, message)
+            }
+            MembershipChange::AddLearner(MemberId { node, directory }) => (
+                EventSubject::member(*node),
+                format!("added node {node} with directory {directory} as an observer"),
+            ),
+            MembershipChange::RemoveLearner(node) => (
+                EventSubject::member(*node),
+                format!("removed observer {node}"),
+            ),
+        };
+        RecordEvent {
+            kind: EventKind::MembershipChanged,
+            subject,
+            message,
         }
     }
 
@@ -213,7 +257,9 @@ impl Driver {
     /// at the first unknown entry. The core's errors take precedence, since their order is part of
     /// the API.
     fn outdated_voter_error(&self, request: &MembershipRequest) -> Option<RequestError> {
-        let MembershipRequest { change, expected } = request;
+        let MembershipRequest {
+            change, expected, ..
+        } = request;
         let next = self.core.raft.check_change(change, *expected).ok()??;
         let (level, members) = (self.image.feature_level(), self.core.configuration());
         let below = self.reports.voters_below(level, &next);

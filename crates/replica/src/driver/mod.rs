@@ -70,7 +70,7 @@ mod split_brain;
 mod status;
 mod writes;
 
-use dmq_metadata::FeatureLevel;
+use dmq_metadata::{FeatureLevel, WallTime};
 use dmq_raft::{Input, LogIndex, Message, MessageBody, Raft};
 
 use self::bootstrap::Bootstrap;
@@ -108,6 +108,8 @@ pub struct Driver {
     identity: MemberIdentity,
     /// Ticks since startup.
     now: u64,
+    /// The time in the driver's own entries. It never affects a decision.
+    wall_clock: WallTime,
     core: Core,
     log: LocalLog,
     image: ImageState,
@@ -178,6 +180,7 @@ impl Driver {
             shutdown: ShutdownPhase::Running,
             out,
             now: 0,
+            wall_clock: WallTime::default(),
             core: Core::new(raft),
             identity,
             settings,
@@ -197,6 +200,10 @@ impl Driver {
             self.end_turn();
         }
         self.out.take()
+    }
+
+    pub fn set_wall_clock(&mut self, now: WallTime) {
+        self.wall_clock = now;
     }
 
     /// Returns the highest index known to be committed. The applier may not have received it yet.

@@ -41,7 +41,9 @@ impl Driver {
         request: &MembershipRequest,
         arrival: Arrival,
     ) -> Option<RequestError> {
-        let MembershipRequest { change, expected } = request;
+        let MembershipRequest {
+            change, expected, ..
+        } = request;
         let MembershipChange::Voters(voters) = change else {
             return None;
         };

@@ -2,7 +2,7 @@
 //! image may be stale, so a final rejection here never depends on it.
 
 use bytes::Bytes;
-use dmq_metadata::{Command, Envelope, FeatureLevel};
+use dmq_metadata::{Command, Envelope, FeatureLevel, Principal, RecordEvent};
 use dmq_raft::{EntryId, LogIndex, MemberId, Proposed, Rejection, Role, Term};
 
 use super::Driver;
@@ -21,6 +21,14 @@ pub(super) struct PendingProposal {
     weight: usize,
     /// The tick from which the command is rejected rather than deferred.
     defer_until: u64,
+}
+
+impl PendingProposal {
+    /// Whether heartbeats and further fences wait for it. They do for all of the controller's own
+    /// commands but its events.
+    fn is_for_sessions(&self) -> bool {
+        self.reply.is_none() && !matches!(self.envelope.command, Command::RecordEvent(_))
+    }
 }
 
 /// The admission decision for a turn's commands.
@@ -115,6 +123,25 @@ impl Driver {
             defer_until,
         });
         pending.collect()
+    }
+
+    /// Appends an event at once, so that it is next to the action that it describes. That action
+    /// never waits for it, so the event is dropped if no command can be appended.
+    pub(super) fn record_event(&mut self, actor: Principal, event: RecordEvent) {
+        if self.image.feature_level() < FeatureLevel::EVENTS || self.gate() != Gate::Open {
+            return;
+        }
+        let envelope = Envelope {
+            principal: actor,
+            ..self.own_envelope(Command::RecordEvent(event))
+        };
+        self.append(vec![PendingProposal {
+            reply: None,
+            envelope,
+            ack: Ack::Applied,
+            weight: 0,
+            defer_until: self.now,
+        }]);
     }
 
     fn gate(&self) -> Gate {
@@ -269,7 +296,7 @@ impl Driver {
     fn appended(&mut self, batch: Vec<PendingProposal>, term: Term, first: LogIndex) {
         self.out.counters.proposed += batch.len() as u64;
         for (index, pending) in (first.0..).map(LogIndex).zip(batch) {
-            if pending.reply.is_none()
+            if pending.is_for_sessions()
                 && let ControllerState::Active(active) = &mut self.controller
             {
                 active.sessions.proposed(index);
@@ -334,13 +361,14 @@ impl Driver {
 
     fn reject(&mut self, pending: PendingProposal, error: RequestError) {
         self.requests.admin.finish(pending.weight);
+        let is_for_sessions = pending.is_for_sessions();
         match (pending.reply, &mut self.controller) {
             (Some(reply), _) => self.out.fail(reply, error),
-            (None, ControllerState::Active(active)) => {
+            (None, ControllerState::Active(active)) if is_for_sessions => {
                 active.retry();
                 self.fail_heartbeats(&error);
             }
-            (None, ControllerState::Follower) => {}
+            (None, _) => {}
         }
     }
 

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use dmq_metadata::events::{EventSubject, Evidence};
 use dmq_metadata::liveness::{self, HeartbeatReply};
 use dmq_metadata::{
     Broker, BrokerEpoch, BrokerId, BrokerSession, Brokers, Command, FeatureLevel, RegisterBroker,
@@ -12,7 +13,7 @@ use dmq_raft::LogIndex;
 
 use super::image::ImageState;
 use super::presumed_dead::PresumedDead;
-use crate::{FenceReason, FenceReasons, Heartbeat, RequestError};
+use crate::{FenceReason, Heartbeat, RequestError};
 
 /// The lowest feature level at which one command can fence or unfence many brokers.
 const BATCHING_SINCE: FeatureLevel = FeatureLevel(2);
@@ -41,7 +42,8 @@ pub(super) struct Sessions {
     gathering_until: u64,
     /// Whether a registered broker has sent a heartbeat, or tried to register again.
     was_reached: bool,
-    reasons: FenceReasons,
+    /// The reason for the latest decision to fence each broker.
+    reasons: BTreeMap<BrokerSession, FenceReason>,
     presumed_dead: PresumedDead,
 }
 
@@ -57,7 +59,7 @@ impl Sessions {
             silent: BTreeSet::new(),
             gathering_until: 0,
             was_reached: false,
-            reasons: FenceReasons::default(),
+            reasons: BTreeMap::new(),
             presumed_dead: PresumedDead::default(),
         }
     }
@@ -82,7 +84,7 @@ impl Sessions {
     ) -> Vec<(BrokerSession, FenceReason)> {
         self.alive.observe(self.clock, after);
         let is_fenced = |brokers, session: &_| registered(brokers, session).map(|it| it.fenced);
-        let reasons = Arc::make_mut(&mut self.reasons);
+        let reasons = &mut self.reasons;
         reasons.retain(|session, _| is_fenced(after, session).is_some());
         let fenced = reasons.iter().filter(|(session, _)| {
             (is_fenced(before, session), is_fenced(after, session)) == (Some(false), Some(true))
@@ -103,8 +105,20 @@ impl Sessions {
         fenced
     }
 
-    pub(super) fn reasons(&self) -> FenceReasons {
-        Arc::clone(&self.reasons)
+    /// Returns why each broker is fenced, if the command fences any.
+    pub(super) fn evidence(&self, command: &Command) -> Vec<Evidence> {
+        let sessions = match command {
+            Command::FenceBroker(session) => std::slice::from_ref(session),
+            Command::FenceBrokers(sessions) => sessions,
+            _ => &[],
+        };
+        let evidence = |session: &BrokerSession| {
+            Some(Evidence {
+                subject: EventSubject::broker(session.broker_id),
+                text: self.reasons.get(session)?.name().to_owned(),
+            })
+        };
+        sessions.iter().filter_map(evidence).collect()
     }
 
     pub(super) fn starting(&self, image: &ImageState) -> Vec<BrokerId> {
@@ -180,7 +194,7 @@ impl Sessions {
             return Ok(Some(reply));
         };
         if let Command::FenceBroker(session) = command {
-            Arc::make_mut(&mut self.reasons).insert(session, reason);
+            self.reasons.insert(session, reason);
         }
         self.due.insert(broker, command);
         Ok(None)
@@ -235,7 +249,7 @@ impl Sessions {
                 timed_out += 1;
                 FenceReason::SessionTimeout
             };
-            Arc::make_mut(&mut self.reasons).insert(*session, reason);
+            self.reasons.insert(*session, reason);
         }
         self.silent = silent;
         timed_out

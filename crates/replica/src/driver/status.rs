@@ -48,7 +48,6 @@ impl Driver {
                 Vec::new()
             },
             is_leadership_frozen: self.is_leadership_frozen(),
-            fence_reasons: self.fence_reasons(),
             starting_brokers: self.starting_brokers(),
             is_shutdown_delayed: self.is_shutdown_delayed(),
             waiting: self.waiting(),

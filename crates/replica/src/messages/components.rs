@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use dmq_metadata::audit::Event;
+use dmq_metadata::events::EntryActions;
 use dmq_metadata::{Broker, BrokerId, Brokers, FeatureLevel, Image, LogTime, Outcome, StateHash};
 use dmq_raft::{EntryId, IoSeq, LogIndex, MemberId, Persist};
 
@@ -50,8 +50,8 @@ pub struct ApplierOutput {
     /// Must be published before the rest of this output is forwarded.
     pub view: Option<View>,
     pub feed: Option<FeedInput>,
-    /// Audit events for the node to log.
-    pub events: Vec<Event>,
+    /// What the new entries have done that the node should log.
+    pub actions: Vec<EntryActions>,
     pub driver: Vec<DriverInput>,
 }
 

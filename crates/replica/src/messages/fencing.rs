@@ -1,13 +1,5 @@
 //! Why the controller fenced a broker.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
-use dmq_metadata::BrokerSession;
-
-/// The reason for the latest decision to fence each broker.
-pub type FenceReasons = Arc<BTreeMap<BrokerSession, FenceReason>>;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FenceReason {
     /// Its connections closed, and its port refused a connection.

@@ -25,7 +25,7 @@ fn beat(
 fn to(node: u32) -> TransferRequest {
     TransferRequest {
         to: Some(NodeId(node)),
-        expected_term: None,
+        ..TransferRequest::default()
     }
 }
 

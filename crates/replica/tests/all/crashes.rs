@@ -1,5 +1,6 @@
 //! A broker that is known to have crashed is fenced without waiting for its session.
 
+use dmq_metadata::events::EventKind;
 use dmq_metadata::{BrokerEpoch, BrokerId, BrokerIncarnation, BrokerSession, Command};
 use dmq_replica::{Ack, DriverInput, FenceReason, HeldBroker};
 
@@ -114,12 +115,15 @@ fn every_fencing_has_its_reason() {
     call(&mut runtime, want_shut_down(2));
     runtime.until("the session expires", |it| row(it, 0, 3).fenced);
     let status = runtime.status(0);
-    let reasons: Vec<_> = status.fence_reasons.values().copied().collect();
+    let image = &runtime.nodes[0].member.as_ref().unwrap().view.image;
+    let fences = image.history().range(..);
+    let fences = fences.filter(|event| event.kind == EventKind::BrokerFenced);
+    let reasons: Vec<_> = fences.map(|event| event.evidence.as_str()).collect();
     let expected = [
         FenceReason::Requested,
         FenceReason::ControlledShutdown,
         FenceReason::SessionTimeout,
     ];
-    assert_eq!(reasons, expected);
+    assert_eq!(reasons, expected.map(FenceReason::name));
     assert_eq!(status.counters.fenced, [0, 1, 1, 1, 0]);
 }

@@ -112,7 +112,7 @@ fn stalled_disk_moves_leadership_once_per_cooldown() {
     let leader = runtime.leader().unwrap();
     let back = TransferRequest {
         to: Some(runtime.member(0).node),
-        expected_term: None,
+        ..TransferRequest::default()
     };
     runtime.transfer(leader, back);
     runtime.until("node 0 leads again", |runtime| runtime.leader() == Some(0));

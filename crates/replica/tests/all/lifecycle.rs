@@ -174,7 +174,7 @@ fn transfer_to_a_non_member_lists_the_voters() {
     let mut runtime = Runtime::initialized(3, |_| ());
     let non_member = TransferRequest {
         to: Some(NodeId(9)),
-        expected_term: None,
+        ..TransferRequest::default()
     };
     let pending = runtime.transfer(0, non_member);
     let text = pending.error().to_string();
@@ -186,7 +186,7 @@ fn transfer_returns_the_new_controller() {
     let mut runtime = Runtime::initialized(3, |_| ());
     let third = TransferRequest {
         to: Some(NodeId(3)),
-        expected_term: None,
+        ..TransferRequest::default()
     };
     let pending = runtime.transfer(0, third);
     runtime.wait_for_response(&pending);

@@ -81,6 +81,18 @@ pub(crate) async fn has_admin_token(parts: &Parts, app: &App) -> bool {
     app.gate.admit(presented, Role::Admin).await.is_ok()
 }
 
+/// Whether the caller of an ordinary endpoint could also use the admin's. Without accounts, its
+/// credentials have not been checked yet.
+pub(crate) async fn is_admin(parts: &Parts, app: &App) -> bool {
+    if app.gate.has_accounts() {
+        let caller = parts.extensions.get::<Caller>();
+        return caller.is_some_and(|caller| caller.is_admin);
+    }
+    // A forwarded request may arrive over loopback.
+    let presented = credentials(parts, !parts.headers.contains_key(FORWARDED_BY));
+    app.gate.admit(presented, Role::Admin).await.is_ok()
+}
+
 fn credentials(parts: &Parts, trusts_loopback: bool) -> Credentials<'_> {
     Credentials {
         headers: &parts.headers,

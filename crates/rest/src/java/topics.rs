@@ -190,6 +190,7 @@ pub(super) fn on_behalf(principal: Principal, command: Command) -> CommandReques
         idempotency: None,
         ack: Ack::Projected,
         timeout: None,
+        evidence: Vec::new(),
     }
 }
 

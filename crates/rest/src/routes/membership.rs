@@ -1,5 +1,6 @@
 //! Membership changes. Voters are replaced as a set; observers are added and removed one at a time.
 
+use axum::Extension;
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::membership::{Membership, ObserverRequest, RemoveObserverQuery, VotersRequest};
@@ -13,6 +14,7 @@ use utoipa_axum::routes;
 
 use super::convert;
 use super::quorum::{to_voter, to_voters};
+use crate::auth::Caller;
 use crate::error::{ApiError, required};
 use crate::extract::{Json, Params, Path};
 use crate::http::respond;
@@ -60,11 +62,12 @@ pub(super) struct ObserverPath {
 )]
 pub(super) async fn change_voters(
     State(handle): State<Handle>,
+    Extension(caller): Extension<Caller>,
     Json(body): Json<VotersRequest>,
 ) -> Result<Response, ApiError> {
     let voters = required(body.voters.as_deref(), "voters")?;
     let change = MembershipChange::Voters(to_voters(voters)?);
-    let done = apply(&handle, change, body.expected_membership_index).await?;
+    let done = apply(&handle, caller, change, body.expected_membership_index).await?;
     respond::json(&convert::membership(&done))
 }
 
@@ -87,10 +90,11 @@ pub(super) async fn change_voters(
 )]
 pub(super) async fn add_observer(
     State(handle): State<Handle>,
+    Extension(caller): Extension<Caller>,
     Json(body): Json<ObserverRequest>,
 ) -> Result<Response, ApiError> {
     let change = MembershipChange::AddLearner(to_observer(&body)?);
-    let done = apply(&handle, change, body.expected_membership_index).await?;
+    let done = apply(&handle, caller, change, body.expected_membership_index).await?;
     respond::json(&convert::membership(&done))
 }
 
@@ -110,22 +114,28 @@ pub(super) async fn add_observer(
 )]
 pub(super) async fn remove_observer(
     State(handle): State<Handle>,
+    Extension(caller): Extension<Caller>,
     Path(path): Path<ObserverPath>,
     Params(query): Params<RemoveObserverQuery>,
 ) -> Result<Response, ApiError> {
     let change = MembershipChange::RemoveLearner(NodeId(path.id));
-    let done = apply(&handle, change, query.expected_membership_index).await?;
+    let done = apply(&handle, caller, change, query.expected_membership_index).await?;
     Ok(respond::with_index(respond::no_content(), done.index))
 }
 
 /// Applies a membership change. The caller must supply the membership index that it expects.
 async fn apply(
     handle: &Handle,
+    caller: Caller,
     change: MembershipChange,
     expected: Option<u64>,
 ) -> Result<dmq_replica::Membership, ApiError> {
     let expected = required(expected.map(LogIndex), EXPECTED)?;
-    let request = MembershipRequest { change, expected };
+    let request = MembershipRequest {
+        change,
+        expected,
+        actor: Some(caller.principal),
+    };
     Ok(handle.change_membership(request).await?)
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use axum::Extension;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use dmq_api::rest::header::FORWARDED_BY;
@@ -23,6 +24,7 @@ use http::StatusCode;
 use utoipa_axum::routes;
 
 use super::{confirm, convert};
+use crate::auth::Caller;
 use crate::error::{ApiError, required};
 use crate::extract::{Json, Params, body, freshness, optional};
 use crate::http::forward::{BufferedRequest, ForwardOutcome};
@@ -310,6 +312,7 @@ fn bad_voters(value: &str, rule: &str) -> ApiError {
 )]
 pub(super) async fn transfer_leadership(
     State(app): State<App>,
+    Extension(caller): Extension<Caller>,
     request: Request,
 ) -> Result<Response, ApiError> {
     let (parts, content) = request.into_parts();
@@ -318,6 +321,7 @@ pub(super) async fn transfer_leadership(
     let transfer = dmq_replica::TransferRequest {
         to: params.target.map(NodeId),
         expected_term: params.expected_term.map(Term),
+        actor: Some(caller.principal),
     };
     match app.handle.transfer(transfer).await {
         Ok(done) => respond::json(&TransferResponse {

@@ -244,6 +244,7 @@ async fn get_request(
             idempotency: None,
             ack: Ack::Applied,
             timeout: None,
+            evidence: Vec::new(),
         };
         submit(&app, barrier).await?;
         view = handle.view();

@@ -101,6 +101,17 @@ async fn send(
 }
 
 #[tokio::test]
+async fn only_an_admin_reads_the_events_of_credentials() {
+    let (server, _directory) = server();
+    server.member.commit(super::history::credential_event());
+    for role in ROLES {
+        let page = send(&server, "GET", "/api/v1/metadata/events", Some(role), "").await;
+        let is_shown = page.json().to_string().contains("CREDENTIAL_SET");
+        assert_eq!(is_shown, role == "admin", "{role}");
+    }
+}
+
+#[tokio::test]
 async fn routes_require_the_expected_role() {
     let changes = BTreeMap::from(CHANGES);
     let mut seen = 0;

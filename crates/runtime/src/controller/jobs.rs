@@ -104,7 +104,7 @@ impl JobRunner {
         let _planner = self.planner.lock().await;
         // No other controller can commit an entry at this index, even if it knows none of our jobs.
         let owner = spec.owner.clone();
-        let new_id = JobId(turn::propose(&self.handle, &owner, barrier()).await?.0);
+        let new_id = JobId(turn::propose(&self.handle, &owner, &[], barrier()).await?.0);
         let (mut turn, ()) = self.turn().await.decide(Scheduler::replicate).await?;
         turn.commit_backlog().await;
         drop(turn);
@@ -150,7 +150,7 @@ impl JobRunner {
         let writes = writes.map_err(rejected)?;
         let has_any = !writes.is_empty();
         for write in writes {
-            turn.commit(account, write).await?;
+            turn.commit(account, &[], write).await?;
             self.wake.notify_one();
         }
         Ok(has_any)
@@ -252,10 +252,10 @@ impl JobRunner {
         _planner: Option<OwnedMutexGuard<()>>,
     ) {
         let purpose = Purpose::Plan(job.id);
-        let owner = job.spec.owner.clone();
+        let account = Principal::controller();
         let sizes = self.brokers.fresh_sizes().await;
         let writes = self.observe(sizes, move |it| jobs::plan_again(&job, it));
-        let stored = async { self.store(Some(term), &owner, writes.await?).await };
+        let stored = async { self.store(Some(term), &account, writes.await?).await };
         if let Err(error) = stored.await {
             let mut turn = self.turn().await;
             turn.finish(purpose, Err(error));
@@ -272,7 +272,7 @@ impl JobRunner {
     async fn store(
         &self,
         term: Option<Term>,
-        owner: &Principal,
+        account: &Principal,
         writes: Vec<Command>,
     ) -> Result<(), HandleError> {
         for write in writes {
@@ -280,7 +280,7 @@ impl JobRunner {
             if turn.term() != term {
                 return Err(RequestError::LeaderChanged.into());
             }
-            turn.commit(owner, write).await?;
+            turn.commit(account, &[], write).await?;
         }
         Ok(())
     }

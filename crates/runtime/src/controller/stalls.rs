@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use dmq_controller::stalls::{Finding, Mode, Observations, StallDetector, TICK, Timeouts};
-use dmq_metadata::{Command, Image};
+use dmq_metadata::events::{EventKind, EventSubject, Evidence};
+use dmq_metadata::{Command, FeatureLevel, Image, RecordEvent};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::{Controller, Tenure};
@@ -69,7 +70,12 @@ async fn detect(
         let decision;
         (detector, decision) = blocking(step).await?;
         let view = handle.view();
-        publisher.findings(decision.findings, &view.image, now);
+        let new = publisher.findings(decision.findings, &view.image, now);
+        if view.image.feature_level() >= FeatureLevel::EVENTS {
+            for finding in new {
+                tokio::spawn(record(tenure.clone(), finding));
+            }
+        }
         if let Some(command) = decision.command {
             tokio::spawn(commit(tenure.clone(), command));
         }
@@ -84,8 +90,10 @@ async fn detect(
 struct Publisher(Arc<Health>);
 
 impl Publisher {
-    /// Logs only what has changed. The list of peers can change on every tick, so it does not count.
-    fn findings(&self, findings: Vec<Finding>, image: &Image, now: Duration) {
+    /// Logs and returns only what has changed. The list of peers can change on every tick, so it
+    /// does not count.
+    fn findings(&self, findings: Vec<Finding>, image: &Image, now: Duration) -> Vec<Finding> {
+        let mut new = Vec::new();
         let before = self.0.findings.borrow().clone();
         let verdict = |it: &Finding| (it.broker, it.evidence.name(), it.obstacle);
         for finding in &findings {
@@ -97,6 +105,7 @@ impl Publisher {
                     not_quarantined_because = finding.obstacle.map(|it| it.to_string()),
                     "a Kafka broker looks sick"
                 );
+                new.push(finding.clone());
             }
         }
         for broker in before.iter().map(|it| it.broker) {
@@ -105,6 +114,7 @@ impl Publisher {
             }
         }
         self.0.findings.send_replace(findings);
+        new
     }
 
     fn denial(&self, denial: Option<String>) {
@@ -119,6 +129,30 @@ impl Drop for Publisher {
     fn drop(&mut self) {
         self.0.findings.send_replace(Vec::new());
         self.0.probe_denial.send_replace(None);
+    }
+}
+
+async fn record(tenure: Tenure, finding: Finding) {
+    let subject = EventSubject::broker(finding.broker);
+    let obstacle = finding
+        .obstacle
+        .map(|it| format!(", but is not quarantined: {it}"));
+    let event = RecordEvent {
+        kind: EventKind::BrokerSuspected,
+        subject: subject.clone(),
+        message: format!(
+            "broker {} looks sick{}",
+            finding.broker,
+            obstacle.unwrap_or_default()
+        ),
+    };
+    let text = finding.evidence.to_string();
+    let evidence = vec![Evidence { subject, text }];
+    if let Err(error) = tenure
+        .commit_with(Command::RecordEvent(event), evidence)
+        .await
+    {
+        tracing::debug!(%error, "failed to record that a broker looks sick");
     }
 }
 

@@ -3,6 +3,7 @@
 use std::pin::pin;
 
 use dmq_controller::active_term;
+use dmq_metadata::events::Evidence;
 use dmq_metadata::{Command, Term};
 use dmq_replica::{RequestError, Status};
 
@@ -57,10 +58,23 @@ impl Tenure {
     /// Fails unless the command has taken effect. It is not proposed after the tenure has ended,
     /// because a later one may know better.
     pub async fn commit(&self, command: Command) -> Result<(), HandleError> {
+        self.commit_with(command, Vec::new()).await
+    }
+
+    /// Like [`Self::commit`], with the evidence for the command's events.
+    pub async fn commit_with(
+        &self,
+        command: Command,
+        evidence: Vec<Evidence>,
+    ) -> Result<(), HandleError> {
         if active_term(&self.handle.status()) != Some(self.term) {
             return Err(RequestError::LeaderChanged.into());
         }
-        let write = self.handle.propose(CommandRequest::own(command)).await?;
+        let request = CommandRequest {
+            evidence,
+            ..CommandRequest::own(command)
+        };
+        let write = self.handle.propose(request).await?;
         write.outcome.map_err(RequestError::Rejected)?;
         Ok(())
     }

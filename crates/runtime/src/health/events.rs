@@ -1,25 +1,20 @@
-//! Derives health events by comparing successive observations of the members and brokers.
+//! The response to `GET /quorum/health/events`, which predates the event history. It has what this
+//! node has seen since it started, at any feature level.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 use dmq_api::rest::health::{
     DirectoryEvent, ExplainedEvent, ExplainedEvents, HealthEvent, HealthEventKind as Kind,
     QuarantineEvent, QuorumHealth,
 };
-use dmq_kafka::client::log_dirs::format_directory_id;
-use dmq_metadata::Brokers;
-use dmq_metadata::quarantine::{Origin, Quarantine, Stage};
+use dmq_metadata::events::{Action, EventKind, EventSubject};
+use dmq_metadata::quarantine::Stage;
+use dmq_metadata::{Principal, Scope};
 use dmq_settings::quorum::MemberState;
-
-use super::report::Fencing;
 
 /// Number of events retained, which covers a rolling restart of 300 brokers. They take 48 KiB.
 const HISTORY_MAX: usize = 1_024;
 
-/// The epoch of each registered broker, and whether it is fenced.
-type Sessions = BTreeMap<u32, (u64, bool)>;
-
-/// The recent events, and the observations that the next ones are compared with.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     events: VecDeque<ExplainedEvent>,
@@ -29,8 +24,7 @@ pub(super) struct Recorder {
     /// The members that were down in the last verdict.
     down: BTreeSet<u32>,
     /// The members whose last event is `MemberLost`.
-    lost: BTreeSet<u32>,
-    brokers: Option<Sessions>,
+    pub(super) lost: BTreeSet<u32>,
 }
 
 impl Recorder {
@@ -48,88 +42,52 @@ impl Recorder {
         for id in members().map(|member| member.id) {
             if !down.contains(&id) {
                 if self.lost.remove(&id) {
-                    self.record(Kind::MemberReturned, id, now);
+                    self.record(Kind::MemberReturned, id, now, None);
                 }
             } else if self.down.contains(&id) && self.lost.insert(id) {
-                self.record(Kind::MemberLost, id, now);
+                self.record(Kind::MemberLost, id, now, None);
             }
         }
         self.down = down;
     }
 
-    /// Records how the brokers have changed. The first observation only sets the baseline.
-    pub(super) fn observe_brokers(&mut self, after: Sessions, now: i64) {
-        if let Some(before) = self.brokers.take() {
-            for id in before.keys().filter(|id| !after.contains_key(*id)) {
-                self.record(Kind::BrokerUnregistered, *id, now);
+    /// Records an action if it concerns the health of a broker.
+    pub(super) fn observe(&mut self, action: &Action, time: i64) {
+        let EventSubject::Scope(Scope::Broker(Some(broker))) = action.subject else {
+            return;
+        };
+        let id = broker.0;
+        match action.kind {
+            EventKind::BrokerRegistered => self.record(Kind::BrokerRegistered, id, time, None),
+            EventKind::BrokerUnregistered => self.record(Kind::BrokerUnregistered, id, time, None),
+            EventKind::BrokerUnfenced => self.record(Kind::BrokerUnfenced, id, time, None),
+            EventKind::BrokerFenced => {
+                let reason = Some(action.evidence.clone()).filter(|it| !it.is_empty());
+                self.record(Kind::BrokerFenced, id, time, reason);
             }
-            for (&id, &(epoch, is_fenced)) in &after {
-                let same = before.get(&id).filter(|(old, _)| *old == epoch);
-                if same.is_none() {
-                    self.record(Kind::BrokerRegistered, id, now);
-                }
-                // A new registration starts out fenced.
-                match (same.is_none_or(|(_, was_fenced)| *was_fenced), is_fenced) {
-                    (false, true) => self.record(Kind::BrokerFenced, id, now),
-                    (true, false) => self.record(Kind::BrokerUnfenced, id, now),
-                    _ => {}
-                }
-            }
-        }
-        self.brokers = Some(after);
-    }
-
-    /// Records the log directories that brokers no longer have online.
-    pub(super) fn observe_directories(&mut self, before: &Brokers, after: &Brokers, now: i64) {
-        for broker in after.values() {
-            let old = before.get(&broker.id).and_then(|it| it.kafka.as_ref());
-            let Some((old, new)) = old.zip(broker.kafka.as_ref()) else {
-                continue;
-            };
-            let known = old.directories.iter();
-            for id in known.filter(|id| !new.directories.contains(id)) {
-                let (broker, directory) = (broker.id.0, format_directory_id(*id));
-                tracing::warn!(broker, directory, "a broker's log directory went offline");
+            EventKind::DirectoryFailed => {
+                let directory = action.evidence.clone();
                 let mut event = DirectoryEvent::default();
-                (event.timestamp, event.broker_id, event.directory_id) = (now, broker, directory);
+                (event.timestamp, event.broker_id, event.directory_id) = (time, id, directory);
                 push(&mut self.directories, event);
             }
+            EventKind::BrokerQuarantined => {
+                self.record_stage(id, Some(Stage::Quarantined), action, time);
+            }
+            EventKind::BrokerOnProbation => {
+                self.record_stage(id, Some(Stage::Probation), action, time);
+            }
+            EventKind::BrokerReleased => self.record_stage(id, None, action, time),
+            _ => {}
         }
     }
 
-    /// Records the brokers whose quarantine has changed its stage or origin.
-    pub(super) fn observe_quarantines(&mut self, before: &Brokers, after: &Brokers, now: i64) {
-        let state = |it: &Quarantine| (it.stage, it.origin);
-        for broker in after.values() {
-            let old = before
-                .get(&broker.id)
-                .and_then(|it| it.quarantine.as_deref());
-            let new = broker.quarantine.as_deref();
-            if old.map(state) != new.map(state) {
-                let mut event = QuarantineEvent::default();
-                (event.timestamp, event.broker_id) = (now, broker.id.0);
-                event.stage = stage_name(broker.stage()).into();
-                event.message = describe(broker.id.0, new);
-                push(&mut self.quarantines, event);
-            }
-        }
-    }
-
-    /// Adds the reason to the last fencing of each broker that is still fenced in that epoch.
-    pub(super) fn explain(&mut self, reasons: &[Fencing]) {
-        let brokers = self.brokers.as_ref();
-        let is_current =
-            |it: &&Fencing| brokers.and_then(|all| all.get(&it.broker)) == Some(&(it.epoch, true));
-        let current = reasons.iter().filter(is_current);
-        let mut reasons: BTreeMap<u32, &String> =
-            current.map(|it| (it.broker, &it.reason)).collect();
-        for explained in self.events.iter_mut().rev() {
-            if explained.event.kind == Kind::BrokerFenced
-                && let Some(reason) = reasons.remove(&explained.event.id)
-            {
-                explained.reason = Some(reason.clone());
-            }
-        }
+    fn record_stage(&mut self, broker: u32, stage: Option<Stage>, action: &Action, time: i64) {
+        let mut event = QuarantineEvent::default();
+        (event.timestamp, event.broker_id) = (time, broker);
+        event.stage = stage_name(stage).into();
+        event.message = describe(broker, stage, action);
+        push(&mut self.quarantines, event);
     }
 
     pub(super) fn history(&self) -> ExplainedEvents {
@@ -140,7 +98,7 @@ impl Recorder {
         history
     }
 
-    fn record(&mut self, kind: Kind, id: u32, timestamp: i64) {
+    fn record(&mut self, kind: Kind, id: u32, timestamp: i64, reason: Option<String>) {
         let sequence = self.events.back().map_or(0, |last| last.event.sequence) + 1;
         let event = HealthEvent {
             sequence,
@@ -148,7 +106,9 @@ impl Recorder {
             kind,
             id,
         };
-        push(&mut self.events, event.into());
+        let mut explained = ExplainedEvent::from(event);
+        explained.reason = reason;
+        push(&mut self.events, explained);
     }
 }
 
@@ -167,22 +127,20 @@ pub(crate) fn stage_name(stage: Option<Stage>) -> &'static str {
     }
 }
 
-fn describe(broker: u32, quarantine: Option<&Quarantine>) -> String {
-    let Some(quarantine) = quarantine else {
-        return format!("Broker {broker} was released from quarantine");
-    };
-    let reason = match quarantine.reason.as_str() {
+fn describe(broker: u32, stage: Option<Stage>, action: &Action) -> String {
+    let reason = match action.evidence.as_str() {
         "" => "no reason given",
         reason => reason,
     };
-    match (quarantine.stage, quarantine.origin) {
-        (Stage::Probation, _) => {
+    match stage {
+        None => format!("Broker {broker} was released from quarantine"),
+        Some(Stage::Probation) => {
             format!("Broker {broker} is on probation, and is released once it has stayed in sync")
         }
-        (Stage::Quarantined, Origin::Automatic) => {
+        Some(Stage::Quarantined) if action.actor == Principal::controller() => {
             format!("Broker {broker} was quarantined ({reason}); check its disks and network")
         }
-        (Stage::Quarantined, Origin::Manual) => format!(
+        Some(Stage::Quarantined) => format!(
             "Broker {broker} was quarantined by an administrator ({reason}); release it when it is \
              repaired"
         ),
@@ -191,6 +149,12 @@ fn describe(broker: u32, quarantine: Option<&Quarantine>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use dmq_metadata::events::Evidence;
+    use dmq_metadata::fixtures::{Cluster, cordon, register};
+    use dmq_metadata::{BrokerId, Command};
+
     use super::*;
     use crate::health::assessment::assess;
     use crate::health::assessment::tests::controller;
@@ -229,63 +193,30 @@ mod tests {
     }
 
     #[test]
-    fn broker_changes_are_recorded_after_the_first_observation() {
+    fn brokers_actions_are_translated_with_the_reason_of_a_fence() {
+        let mut cluster = Cluster::with_brokers(1);
+        let mut fence = cluster.envelope(Command::FenceBroker(cluster.session(1)));
+        fence.evidence.push(Evidence {
+            subject: EventSubject::broker(BrokerId(1)),
+            text: "CRASHED".to_owned(),
+        });
+        let others = [register(2), cordon(2, true)].map(|it| cluster.envelope(it));
         let mut recorder = Recorder::default();
-        let before = [
-            (1, (1, false)),
-            (2, (2, true)),
-            (3, (3, false)),
-            (4, (4, true)),
-        ];
-        recorder.observe_brokers(before.into(), 0);
-        let after = [
-            (1, (1, true)),
-            (2, (2, false)),
-            (3, (9, false)),
-            (5, (8, true)),
-        ];
-        recorder.observe_brokers(after.into(), 0);
-        recorder.observe_brokers(after.into(), 0);
-        assert_eq!(
-            recorded(&recorder),
-            [
-                (Kind::BrokerUnregistered, 4),
-                (Kind::BrokerFenced, 1),
-                (Kind::BrokerUnfenced, 2),
-                (Kind::BrokerRegistered, 3),
-                (Kind::BrokerUnfenced, 3),
-                (Kind::BrokerRegistered, 5),
-            ]
-        );
-    }
-
-    #[test]
-    fn reason_is_added_only_to_the_fencing_that_is_in_effect() {
-        let mut recorder = Recorder::default();
-        let fencing = |epoch, reason: &str| Fencing {
-            broker: 1,
-            epoch,
-            reason: reason.to_owned(),
-        };
-        for (is_fenced, told) in [
-            (false, fencing(5, "early")),
-            (true, fencing(5, "first")),
-            (false, fencing(5, "pending")),
-            (true, fencing(4, "stale")),
-        ] {
-            recorder.observe_brokers([(1, (5, is_fenced))].into(), 0);
-            recorder.explain(&[told]);
+        for envelope in others.iter().chain([&fence]) {
+            for action in cluster.apply(envelope).actions.actions {
+                recorder.observe(&action, 0);
+            }
         }
-        let events = recorder.history().events;
-        let reasons: Vec<_> = events.iter().map(|it| it.reason.as_deref()).collect();
-        assert_eq!(reasons, [Some("first"), None, None]);
+        let expected = [(Kind::BrokerRegistered, 2), (Kind::BrokerFenced, 1)];
+        assert_eq!(recorded(&recorder), expected);
+        assert_eq!(recorder.events[1].reason.as_deref(), Some("CRASHED"));
     }
 
     #[test]
     fn history_keeps_the_latest_events() {
         let mut recorder = Recorder::default();
         for _ in 0..=HISTORY_MAX {
-            recorder.record(Kind::BrokerFenced, 1, 0);
+            recorder.record(Kind::BrokerFenced, 1, 0, None);
         }
         let events = recorder.history().events;
         assert_eq!((events.len(), events[0].event.sequence), (HISTORY_MAX, 2));

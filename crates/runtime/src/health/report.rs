@@ -4,7 +4,6 @@ use std::net::IpAddr;
 
 use dmq_api::rest::broker_health::BrokerProblem;
 use dmq_api::rest::health::QuorumHealth;
-use dmq_replica::Status;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -16,8 +15,6 @@ pub struct ControllerReport {
     #[serde(default)]
     pub(super) findings: Vec<BrokerProblem>,
     #[serde(default)]
-    pub(super) fencings: Vec<Fencing>,
-    #[serde(default)]
     pub(super) broker_addresses: Vec<BrokerAddress>,
 }
 
@@ -27,28 +24,10 @@ impl ControllerReport {
     }
 }
 
-/// Why the controller last decided to fence a broker.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Fencing {
-    pub(super) broker: u32,
-    pub(super) epoch: u64,
-    pub(super) reason: String,
-}
-
 /// The address from which an instance of a Kafka broker sends its heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokerAddress {
     pub broker: u32,
     pub epoch: u64,
     pub ip: IpAddr,
-}
-
-pub(super) fn fencings(status: &Status) -> Vec<Fencing> {
-    let reasons = status.fence_reasons.iter();
-    let fencings = reasons.map(|(session, reason)| Fencing {
-        broker: session.broker_id.0,
-        epoch: session.epoch.0,
-        reason: reason.name().to_owned(),
-    });
-    fencings.collect()
 }

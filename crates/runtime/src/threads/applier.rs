@@ -6,13 +6,14 @@ use std::time::Instant;
 
 use arc_swap::ArcSwap;
 use dmq_log::{CommitHint, Disk};
-use dmq_metadata::{FeatureLevel, LogIndex, StateHash};
+use dmq_metadata::{FeatureLevel, LogIndex, StateHash, audit};
 use dmq_replica::{Applier, ApplierInput, ApplierOutput, DriverInput, FeedInput, View};
 
 use super::commit_hint::{HintedWork, Work};
 use super::{AuditLog, Threads};
 use crate::change_buffer::ChangeLog;
 use crate::exit::Failure;
+use crate::health::Health;
 use crate::metrics::Metrics;
 use crate::projector::FeedInlet;
 use crate::queue::{self, Receiver, Sender};
@@ -68,6 +69,7 @@ pub struct ApplierPorts {
     /// Sees each change before the new view is published. It must not block.
     pub observer: Box<dyn Fn(&FeedInput) + Send>,
     pub audit: AuditLog,
+    pub health: Arc<Health>,
     pub feed: FeedInlet,
     pub driver: Sender<DriverInput>,
     pub metrics: Arc<Metrics>,
@@ -177,7 +179,10 @@ fn publish(output: ApplierOutput, ports: &ApplierPorts) {
     if let Some(feed) = output.feed {
         ports.feed.push(feed);
     }
-    ports.audit.record(output.events);
+    for entry in &output.actions {
+        ports.audit.record(audit::lines(entry));
+        ports.health.observe(entry);
+    }
     if !output.driver.is_empty() {
         ports.driver.push_all_always(output.driver);
     }
@@ -222,7 +227,7 @@ mod tests {
                 sets: vec![set],
                 view,
             }),
-            events: Vec::new(),
+            actions: Vec::new(),
             driver: Vec::new(),
         }
     }
@@ -244,6 +249,7 @@ mod tests {
             changes: Arc::new(ChangeLog::new(LogIndex(0), 1)),
             observer: Box::new(|_| {}),
             audit: AuditLog::new(1).0,
+            health: Arc::default(),
             feed,
             driver,
             metrics: Arc::new(Metrics::new()),

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use dmq_metadata::audit::{Action, Event};
+use dmq_metadata::audit::Line;
+use dmq_metadata::events::EventKind;
 
 use super::Threads;
 use crate::exit::Failure;
@@ -15,7 +16,7 @@ const QUEUE_MAX: usize = 16_384;
 
 /// The applier's side of the audit log.
 pub struct AuditLog {
-    queue: Sender<Event>,
+    queue: Sender<Line>,
     dropped: Arc<AtomicUsize>,
 }
 
@@ -29,14 +30,14 @@ impl AuditLog {
         Ok(log)
     }
 
-    pub(super) fn new(bound: usize) -> (Self, Receiver<Event>) {
+    pub(super) fn new(bound: usize) -> (Self, Receiver<Line>) {
         let (queue, inbox) = queue::bounded(bound);
         let dropped = Arc::default();
         (Self { queue, dropped }, inbox)
     }
 
     /// Queues events without blocking.
-    pub(super) fn record(&self, mut events: Vec<Event>) {
+    pub(super) fn record(&self, mut events: Vec<Line>) {
         self.queue.push_all(&mut events);
         if !events.is_empty() {
             self.dropped.fetch_add(events.len(), Ordering::Relaxed);
@@ -44,7 +45,7 @@ impl AuditLog {
     }
 }
 
-fn run(inbox: &Receiver<Event>, dropped: &AtomicUsize) {
+fn run(inbox: &Receiver<Line>, dropped: &AtomicUsize) {
     let mut batch = Vec::new();
     while inbox.drain_until(&mut batch, None) {
         for event in batch.drain(..) {
@@ -61,9 +62,12 @@ fn run(inbox: &Receiver<Event>, dropped: &AtomicUsize) {
 }
 
 /// Logs an event. The account is passed as a string field, so both log formats quote and escape it.
-fn write(event: &Event) {
+fn write(event: &Line) {
     let (account, partitions, index) = (event.account.as_str(), event.partitions, event.index.0);
-    if event.action == Action::UncleanElection {
+    if matches!(
+        event.kind,
+        EventKind::UncleanElection | EventKind::DirectoryFailed
+    ) {
         tracing::warn!(account, partitions, index, "{event}");
     } else {
         tracing::info!(account, partitions, index, "{event}");
@@ -74,39 +78,21 @@ fn write(event: &Event) {
 mod tests {
     use std::io::{Read as _, Seek as _};
 
-    use dmq_metadata::{
-        Broker, BrokerEpoch, BrokerId, Change, ClusterId, Host, Image, LogIndex, Principal,
-        WallTime, audit,
-    };
+    use dmq_metadata::fixtures::{Cluster, register};
+    use dmq_metadata::{Principal, audit};
 
     use super::*;
 
-    /// Returns the events for the registration of broker 1 by `account`.
-    fn registration(account: &str) -> Vec<Event> {
-        let image = Image::new(ClusterId::parse("dmq").unwrap());
-        let broker = Broker {
-            id: BrokerId(1),
-            epoch: BrokerEpoch(7),
-            incarnation: None,
-            host: Host::parse("localhost").unwrap(),
-            port: 9092,
-            rack: None,
-            fenced: true,
-            registered_at: WallTime(0),
-            registered_index: LogIndex(7),
-            listeners: Vec::new(),
-            features: None,
-            shutdown_index: None,
-            kafka: None,
-            quarantine: None,
-        };
-        let account = Principal::parse(account).unwrap();
-        let rows = [Change::PutBroker(Arc::new(broker))];
-        audit::events(&image, &image, &account, &rows)
+    /// Returns the lines for the registration of broker 1 by `account`.
+    fn registration(account: &str) -> Vec<Line> {
+        let mut cluster = Cluster::new();
+        let mut envelope = cluster.envelope(register(1));
+        envelope.principal = Principal::parse(account).unwrap();
+        audit::lines(&cluster.apply(&envelope).actions)
     }
 
     /// Returns the log output for `events`, using a queue with a capacity of two.
-    fn logged(events: Vec<Event>) -> String {
+    fn logged(events: Vec<Line>) -> String {
         let (log, inbox) = AuditLog::new(2);
         log.record(events);
         log.queue.close();
@@ -128,7 +114,7 @@ mod tests {
             "eve\" partitions=9\u{2028}INFO deleted topic a",
         ));
         let account = r#"account="eve\" partitions=9\u{2028}INFO deleted topic a""#;
-        let expected = format!("at localhost:9092 with epoch 7 {account} partitions=0 index=0\n");
+        let expected = format!("at localhost:9001 with epoch 2 {account} partitions=0 index=2\n");
         assert!(text.ends_with(&expected), "{text}");
         assert_eq!(text.lines().count(), 1);
     }

@@ -120,6 +120,7 @@ impl DriverThread {
     fn turn(&mut self, batch: &mut Vec<DriverInput>) {
         let ticks = self.clock.elapsed();
         let ticking = (0..ticks).map(|_| DriverInput::Tick);
+        self.driver.set_wall_clock(crate::ids::now());
         let output = self.driver.turn(&mut batch.drain(..).chain(ticking));
         self.dispatch(output, ticks);
         self.ports.beat.touch();

@@ -1,5 +1,6 @@
 //! Conformance cases for the rows added in feature levels 4 to 6, and for the views over them.
 
+use dmq_metadata::events::EventKind;
 use dmq_metadata::{
     AlterConfigs, AlterReassignment, BrokerFeatures, BrokerId, BrokerIncarnation, BrokerSession,
     Command, ConfigAction, ConfigEdit, ConfigResource, ControllerRegistration, CreateTopic,
@@ -14,7 +15,17 @@ use super::{Backend, assert_at, bring_to};
 use crate::StoreError;
 
 /// Queries against [`controller_history`] and their expected results.
-pub(super) const VIEW_EXPECTATIONS: [(&str, i64); 11] = [
+pub(super) const VIEW_EXPECTATIONS: [(&str, i64); 13] = [
+    (
+        "SELECT count(*) FROM cluster_events WHERE kind = 'TOPIC_CREATED' \
+         AND subject = 'topics/orders' AND occurred_at IS NOT NULL",
+        1,
+    ),
+    (
+        "SELECT count(*) FROM cluster_events WHERE config_name = 'ssl.key.password' \
+         AND new_value IS NULL",
+        1,
+    ),
     (
         "SELECT partition_id FROM partition_overview WHERE last_known_leader IS NULL \
          AND CAST(eligible_leader_replicas AS text) IN ('[3]', '{3}')",
@@ -108,6 +119,33 @@ fn min_isr_commands() -> Result<Vec<Command>, Rejection> {
 /// Writes the rows of [`controller_history`].
 pub async fn controller_rows_round_trip(backend: &dyn Backend) -> Result<(), StoreError> {
     round_trip(backend, &controller_history()).await
+}
+
+/// Writes more events than the history keeps, so that rows are deleted as well.
+pub async fn dropped_events_are_deleted(backend: &dyn Backend) -> Result<(), StoreError> {
+    let change = |number: usize| {
+        let value = format!("{number}{}", "x".repeat(30_000));
+        edit(
+            "brokers/default",
+            ConfigAction::Set,
+            "ssl.cipher.suites",
+            &value,
+        )
+    };
+    // Up to a quarter of them reuse an idempotency key, and change nothing.
+    let changes = (0..300).map(|number| change(number).expect("valid names"));
+    let level = Command::SetFeatureLevel(FeatureLevel::MAX);
+    let history = history_of(std::iter::once(level).chain(changes).collect());
+    let oldest = history.image().history().oldest(EventKind::ConfigChanged);
+    assert!(oldest.is_some_and(|event| event.ordinal > 0));
+    let mut store = backend.open();
+    bring_to(&mut *store, &history, 0).await?;
+    // The second batch drops both stored events and some of its own.
+    for (first, last) in [(1, 5), (6, history.last().0)] {
+        store.apply(&history.batch(first, last)).await?;
+        assert_at(backend, &history, last).await?;
+    }
+    Ok(())
 }
 
 /// Writes a partition that goes offline and then gets a leader in an unclean election.

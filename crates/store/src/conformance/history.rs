@@ -95,6 +95,7 @@ impl History {
             seed: self.random.next_u64(),
             is_admin: false,
             state_budget: None,
+            evidence: Vec::new(),
             command,
         }
     }

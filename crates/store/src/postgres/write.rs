@@ -140,6 +140,7 @@ fn add_other_rows(statement: &mut Combined, rows: &RowChanges, stored: TopicRows
     broker_table(statement, rows).upsert(1);
     add_properties(statement, rows);
     add_groups(statement, rows);
+    add_events(statement, rows);
     add_idempotency_records(statement, rows);
 }
 
@@ -256,6 +257,33 @@ fn add_groups(statement: &mut Combined, rows: &RowChanges) {
         .column("broker_id", |row| i64::from(row.leader.0))
         .column("created_at_ms", |row| row.created_at.0)
         .column("modified_at_ms", |row| row.modified_at.0)
+        .insert();
+}
+
+/// A full history drops an event for each one that it adds, so both go in the same statement.
+fn add_events(statement: &mut Combined, rows: &RowChanges) {
+    statement
+        .table("cluster_events", rows.deleted_events())
+        .column("log_index", |id| signed(id.index.0))
+        .column("position", |id| i64::from(id.position))
+        .delete();
+    statement
+        .table("cluster_events", rows.events.values().flatten())
+        .column("log_index", |row| signed(row.id.index.0))
+        .column("position", |row| i64::from(row.id.position))
+        .column("occurred_at_ms", |row| row.time.0)
+        .column("kind", |row| row.kind.as_str())
+        .column("ordinal", |row| signed(row.ordinal))
+        .column("subject", |row| row.subject.to_string())
+        .column("job_id", |row| row.job.map(|id| signed(id.0)))
+        .column("actor", |row| row.actor.as_str())
+        .column("message", |row| row.message.as_str())
+        .column("evidence", |row| row.evidence.as_str())
+        .column("config_name", |row| {
+            Some(row.config.as_ref()?.name.as_str())
+        })
+        .column("old_value", |row| row.config.as_ref()?.old_value.as_deref())
+        .column("new_value", |row| row.config.as_ref()?.new_value.as_deref())
         .insert();
 }
 

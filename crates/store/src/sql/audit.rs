@@ -2,7 +2,7 @@
 
 use dmq_metadata::{FeatureLevel, Row, Settings, StateHash, row_hash};
 
-use super::row::{broker, dedup, group, partition, property, topic};
+use super::row::{broker, dedup, event, group, partition, property, topic};
 use super::{Dialect, SqlError, SqlRow, inspect};
 use crate::{Audit, Checkpoint, DatabaseState, StoreError};
 
@@ -68,8 +68,17 @@ async fn hash_rows<D: Dialect>(
     )
     .await?;
     let tables = D::tables(connection).await?;
-    if tables.iter().any(|(name, _)| name == "consumer_groups") {
+    // The schema may be from before these tables.
+    let has_table = |table: &str| tables.iter().any(|(name, _)| name == table);
+    if has_table("consumer_groups") {
         hash += hash_later_tables::<D>(connection, level).await?;
+    }
+    if has_table("cluster_events") {
+        let events = "SELECT * FROM cluster_events";
+        hash += sum::<D>(connection, "cluster_events", events, |row| {
+            Ok(row_hash(Row::Event(&event(row)?), level))
+        })
+        .await?;
     }
     Ok(hash)
 }

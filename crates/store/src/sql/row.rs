@@ -3,12 +3,13 @@
 use std::fmt;
 
 use dmq_metadata::encoding::decode_outcome;
+use dmq_metadata::events::{ConfigChange, Event, EventId, EventKind, EventSubject};
 use dmq_metadata::{
     AppId, Broker, BrokerEpoch, BrokerId, BrokerIncarnation, ClusterId, DedupEntry, DedupKey,
     Directories, DirectoryId, Eligible, FeatureLevel, Fingerprint, Group, Host, IdempotencyKey,
-    Incarnation, LeaderEpoch, LeaderRecovery, LogIndex, LogTime, NodeId, Partition, PartitionEpoch,
-    PartitionId, Principal, Property, Rack, Reassignment, Scope, StateHash, Term, Topic,
-    TopicConfigs, TopicId, TopicName, WallTime,
+    Incarnation, JobId, LeaderEpoch, LeaderRecovery, LogIndex, LogTime, NodeId, Partition,
+    PartitionEpoch, PartitionId, Principal, Property, Rack, Reassignment, Scope, StateHash, Term,
+    Topic, TopicConfigs, TopicId, TopicName, WallTime,
 };
 use uuid::Uuid;
 
@@ -120,6 +121,34 @@ pub(super) fn property(row: &impl SqlRow) -> Result<Property, SqlError> {
         scope: parsed(row, "scope", Scope::parse)?,
         name: row.value("name")?,
         value: row.value::<Option<String>>("value")?.unwrap_or_default(),
+    })
+}
+
+/// Decodes a `cluster_events` row.
+pub(super) fn event(row: &impl SqlRow) -> Result<Event, SqlError> {
+    let kind = |name: &str| EventKind::from_name(name).ok_or("unknown kind of event");
+    let job: Option<i64> = row.value("job_id")?;
+    let config_name: Option<String> = row.value("config_name")?;
+    let old_value = row.value("old_value")?;
+    let new_value = row.value("new_value")?;
+    Ok(Event {
+        id: EventId {
+            index: LogIndex(unsigned(row, "log_index")?),
+            position: number(row, "position")?,
+        },
+        time: WallTime(row.value("occurred_at_ms")?),
+        kind: parsed(row, "kind", kind)?,
+        ordinal: unsigned(row, "ordinal")?,
+        subject: parsed(row, "subject", EventSubject::parse)?,
+        job: job.map(|id| JobId(id.cast_unsigned())),
+        actor: parsed(row, "actor", Principal::parse)?,
+        message: row.value("message")?,
+        evidence: row.value("evidence")?,
+        config: config_name.map(|name| ConfigChange {
+            name,
+            old_value,
+            new_value,
+        }),
     })
 }
 

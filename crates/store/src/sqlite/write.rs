@@ -29,6 +29,10 @@ const PUT_BROKER: &str = "
 const PUT_PROPERTY: &str = "REPLACE INTO cluster_properties (scope, name, value)";
 const PUT_GROUP: &str = "
     REPLACE INTO consumer_groups (group_id, topic, app_id, broker_id, created_at_ms, modified_at_ms)";
+const PUT_EVENT: &str = "
+    INSERT INTO cluster_events
+        (log_index, position, occurred_at_ms, kind, ordinal, subject, job_id, actor, message, evidence, config_name,
+         old_value, new_value)";
 const PUT_DEDUP: &str = "
     REPLACE INTO request_dedup
         (principal, idempotency_key, fingerprint, entry_index, log_time_ms, outcome)";
@@ -94,6 +98,11 @@ pub(super) fn delete_rows(
     for id in rows.groups.keys() {
         delete("DELETE FROM consumer_groups WHERE group_id = ?1", &[id])?;
     }
+    let sql = "DELETE FROM cluster_events WHERE log_index = ?1 AND position = ?2";
+    let mut statement = connection.prepare_cached(sql)?;
+    for id in rows.deleted_events() {
+        statement.execute(params![signed(id.index.0), id.position])?;
+    }
     Ok(())
 }
 
@@ -103,6 +112,7 @@ pub(super) fn put_rows(connection: &Connection, rows: &RowChanges) -> Result<()>
     put_brokers(connection, rows)?;
     put_settings(connection, rows)?;
     put_groups(connection, rows)?;
+    put_events(connection, rows)?;
     put_idempotency_records(connection, rows)
 }
 
@@ -227,6 +237,28 @@ fn put_groups(connection: &Connection, rows: &RowChanges) -> Result<()> {
             row.leader.0,
             row.created_at.0,
             row.modified_at.0,
+        ])
+    })
+}
+
+fn put_events(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    let events = rows.events.values().flatten();
+    insert(connection, PUT_EVENT, events, |row, values| {
+        let config = row.config.as_ref();
+        values.bind(params![
+            signed(row.id.index.0),
+            row.id.position,
+            row.time.0,
+            row.kind.as_str(),
+            signed(row.ordinal),
+            row.subject.to_string(),
+            row.job.map(|id| signed(id.0)),
+            row.actor.as_str(),
+            row.message,
+            row.evidence,
+            config.map(|it| &it.name),
+            config.and_then(|it| it.old_value.as_ref()),
+            config.and_then(|it| it.new_value.as_ref()),
         ])
     })
 }

@@ -61,7 +61,7 @@ fn only_creates(batch: &Batch) -> bool {
     let rows = &batch.rows;
     let mut created = rows.topics.values().map(|topic| topic.created_index);
     created.any(|index| index == batch.first)
-        && rows.len() == rows.topics.len() + rows.partitions.len()
+        && rows.len() == rows.topics.len() + rows.partitions.len() + rows.events.len()
 }
 
 #[tokio::test]
@@ -73,7 +73,7 @@ async fn rows_and_position_are_written_by_one_statement() {
     let keep_text = "CREATE TABLE seen AS SELECT current_query() AS text";
     before.at_advance("IMMEDIATE", keep_text).await;
     before.store.apply(&before.batch).await.unwrap();
-    let whole = "SELECT count(*) FROM seen WHERE text LIKE '%UPDATE node_meta%INTO topics%INTO partitions%'";
+    let whole = "SELECT count(*) FROM seen WHERE text LIKE '%UPDATE node_meta%INTO topics%INTO partitions%INTO cluster_events%'";
     assert_eq!(before.database.number(whole).await, 1);
     assert_at(&before.database, &before.history, before.batch.first.0)
         .await

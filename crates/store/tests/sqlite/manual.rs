@@ -9,7 +9,7 @@ use rusqlite::Connection;
 use crate::Sqlite;
 
 const COLUMNS: &str = "SELECT m.name || '.' || c.name \
-     FROM sqlite_schema m, pragma_table_info(m.name) c \
+     FROM sqlite_schema m, pragma_table_xinfo(m.name) c \
      WHERE m.type IN ('table', 'view') AND m.name NOT LIKE 'sqlite%'";
 
 #[tokio::test]

@@ -116,7 +116,11 @@ impl World {
             format!("received {change:?}, expected index {expected}")
         });
         let pid = self.nodes[node].pid;
-        let request = MembershipRequest { change, expected };
+        let request = MembershipRequest {
+            change,
+            expected,
+            actor: Some(dmq_metadata::Principal::anonymous()),
+        };
         let reply = self.reply(RoutedResponse::Members);
         self.queue_driver(node, pid, DriverInput::ChangeMembership(request, reply));
     }

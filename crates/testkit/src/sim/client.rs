@@ -251,6 +251,7 @@ impl Client {
             seed: self.rng.next_u64(),
             is_admin: false,
             state_budget: None,
+            evidence: Vec::new(),
             command: command.clone(),
         }
     }

@@ -209,6 +209,7 @@ impl World {
         let request = TransferRequest {
             to,
             expected_term: None,
+            actor: Some(dmq_metadata::Principal::anonymous()),
         };
         let reply = self.reply(RoutedResponse::Transfer);
         self.queue_driver(node, pid, DriverInput::Transfer(request, reply));

@@ -183,6 +183,7 @@ impl World {
             seed: 0,
             is_admin: true,
             state_budget: None,
+            evidence: Vec::new(),
             command,
         };
         let proposal = Proposal {

@@ -5,6 +5,7 @@ use dmq_api::rest::sizes::TopicSize;
 use dmq_api::rest::topics::{TopicList, TopicSummary};
 use serde::Serialize;
 
+use crate::commands::events;
 use crate::commands::{partitions, topic_lookup};
 use crate::connect::{Connection, Freshness};
 use crate::hints::has_code;
@@ -79,6 +80,8 @@ pub(super) async fn get(connection: &Connection, name: &str, format: Format) -> 
         line("")?;
         format.table(&partitions::sized_table(&statuses, &sizes, format))
     })?;
+    let filter = format!("topic={}", topic.topic_name);
+    events::print_recent(connection, &filter, format).await?;
     sizes.explain(format);
     Ok(())
 }

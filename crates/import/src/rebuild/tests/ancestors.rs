@@ -95,6 +95,25 @@ fn backup_shows_that_a_broker_is_behind_even_without_its_copy() {
 }
 
 #[test]
+fn events_of_the_backup_survive_unless_the_nodes_are_older() {
+    let quorum = Quorum::new(9_000);
+    let copies = Copies::of_all(&quorum);
+    for level_max in [None, Some(8)] {
+        let mut sources = copies.sources();
+        (sources.backup, sources.level_max) = (Some(&quorum.image), level_max);
+        let image = rebuilt(sources).image;
+        let events: Vec<_> = image.history().range(..).collect();
+        let expected = quorum.image.history().range(..);
+        assert_eq!(
+            events,
+            expected.filter(|_| level_max.is_none()).collect::<Vec<_>>()
+        );
+        assert_eq!(events.is_empty(), level_max.is_some());
+        assert!(events.iter().all(|event| event.id.index < image.index()));
+    }
+}
+
+#[test]
 fn choice_is_stored_until_it_is_confirmed_unless_the_nodes_are_older() {
     let mut old = Quorum::new(9_000);
     let new = Quorum::restored(old.image.clone());

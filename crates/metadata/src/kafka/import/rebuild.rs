@@ -93,6 +93,15 @@ impl Builder {
                     .update(row.map(Arc::new).map(Change::PutProperty).as_slice())?;
             }
         }
+        // The next incarnation must start after every event, so those of a later one stay behind.
+        let is_earlier = |backup: &&Image| backup.index().0 >> 32 <= self.index.0 >> 32;
+        if let Some(backup) = backup.filter(is_earlier)
+            && self.level() >= FeatureLevel::EVENTS
+        {
+            for event in backup.history().range(..) {
+                self.image.put_event(event);
+            }
+        }
         self.clear_quarantine_flags()?;
         self.hold_missing(lineage)
     }

@@ -87,7 +87,11 @@ impl Runtime {
         change: MembershipChange,
         expected: LogIndex,
     ) -> PendingResponse<Membership> {
-        let request = MembershipRequest { change, expected };
+        let request = MembershipRequest {
+            change,
+            expected,
+            actor: None,
+        };
         self.submit(node, |reply| DriverInput::ChangeMembership(request, reply))
     }
 

@@ -5,6 +5,7 @@ use dmq_controller::LocalState;
 use dmq_controller::jobs::{
     Notice, Purpose, Scheduler, WriteError, Writes, barrier, effect, rejected,
 };
+use dmq_metadata::events::Evidence;
 use dmq_metadata::moves::JobId;
 use dmq_metadata::{Command, LogIndex, Principal, Term};
 use dmq_replica::RequestError;
@@ -66,7 +67,8 @@ impl<'a> Turn<'a> {
         while let Some(writes) = self.next_writes() {
             let committed = async {
                 for command in writes.commands {
-                    self.commit(&writes.account, command).await?;
+                    self.commit(&writes.account, &writes.evidence, command)
+                        .await?;
                 }
                 Ok(())
             };
@@ -80,6 +82,7 @@ impl<'a> Turn<'a> {
     pub(super) async fn commit(
         &mut self,
         account: &Principal,
+        evidence: &[Evidence],
         command: Command,
     ) -> Result<(), HandleError> {
         let handle = &self.runner.handle;
@@ -88,7 +91,7 @@ impl<'a> Turn<'a> {
             .scheduler
             .stage(command, &handle.view().image, now())?;
         if let Some(command) = staged.proposal.take() {
-            propose(handle, account, command).await?;
+            propose(handle, account, evidence, command).await?;
         }
         if staged.edits_memory() && (self.term().is_none() || self.term() != self.runner.led_term())
         {
@@ -134,12 +137,14 @@ impl<'a> Turn<'a> {
 pub(super) async fn propose(
     handle: &Handle,
     account: &Principal,
+    evidence: &[Evidence],
     command: Command,
 ) -> Result<LogIndex, HandleError> {
     let level = handle.view().image.feature_level();
     command.check_level(level).map_err(rejected)?;
     let mut request = CommandRequest::own(command);
     request.principal = account.clone();
+    request.evidence = evidence.to_vec();
     let write = handle.propose(request).await;
     let mut error = write.as_ref().err().cloned();
     while matches!(

@@ -1,0 +1,81 @@
+//! Actions on a broker's registration, session, quarantine and log directories.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+
+use super::{Action, Collector};
+use crate::broker::Broker;
+use crate::command::Command;
+use crate::events::{EventKind, EventSubject};
+use crate::ids::BrokerId;
+use crate::quarantine::Stage;
+
+impl Collector<'_> {
+    /// `partitions` is the total of the entry, because brokers share partitions.
+    pub(super) fn put_broker(&mut self, new: &Broker, partitions: usize) {
+        let old = self.before.broker(new.id).map(|old| &**old);
+        if let Some(kind) = session_change(old, new) {
+            let name = match kind {
+                EventKind::BrokerRegistered | EventKind::BrokerUpdated => {
+                    format!("{} at {} with epoch {}", new.id, new.address(), new.epoch)
+                }
+                _ => new.id.to_string(),
+            };
+            self.add(kind, EventSubject::broker(new.id), name)
+                .partitions = partitions;
+        }
+        let Some(old) = old else {
+            return;
+        };
+        if let Some(kind) = quarantine_change(old, new) {
+            let reason = match (&new.quarantine, &self.envelope.command) {
+                (Some(stored), _) if kind == EventKind::BrokerQuarantined => &stored.reason,
+                (_, Command::SetQuarantine(set)) => &set.reason,
+                _ => "",
+            };
+            let action = self.add_for_broker(kind, new.id);
+            action.partitions = partitions;
+            reason.clone_into(&mut action.evidence);
+        }
+        if let Some((before, after)) = old.kafka.as_ref().zip(new.kafka.as_ref()) {
+            let known = before.directories.iter();
+            for id in known.filter(|id| !after.directories.contains(id)) {
+                let action = self.add_for_broker(EventKind::DirectoryFailed, new.id);
+                // This is the form in the directory's `meta.properties`.
+                action.evidence = URL_SAFE_NO_PAD.encode(id.0);
+            }
+        }
+    }
+
+    pub(super) fn delete_broker(&mut self, id: BrokerId, partitions: usize) {
+        self.add_for_broker(EventKind::BrokerUnregistered, id)
+            .partitions = partitions;
+    }
+
+    pub(super) fn add_for_broker(&mut self, kind: EventKind, id: BrokerId) -> &mut Action {
+        self.add(kind, EventSubject::broker(id), id.to_string())
+    }
+}
+
+fn session_change(old: Option<&Broker>, new: &Broker) -> Option<EventKind> {
+    Some(match old.filter(|old| old.epoch == new.epoch) {
+        None => EventKind::BrokerRegistered,
+        Some(old) if !old.fenced && new.fenced => EventKind::BrokerFenced,
+        Some(old) if !old.is_running() && new.is_running() => EventKind::BrokerUnfenced,
+        Some(old) if old.is_running() && !new.is_running() => EventKind::BrokerShuttingDown,
+        Some(old) if old.quarantine != new.quarantine => return None,
+        Some(_) => EventKind::BrokerUpdated,
+    })
+}
+
+fn quarantine_change(old: &Broker, new: &Broker) -> Option<EventKind> {
+    let [before, after] = [old, new].map(|broker| {
+        let quarantine = broker.quarantine.as_ref();
+        quarantine.map(|it| (it.stage, it.origin, &it.reason))
+    });
+    (before != after).then(|| match new.stage() {
+        Some(Stage::Quarantined) => EventKind::BrokerQuarantined,
+        Some(Stage::Probation) => EventKind::BrokerOnProbation,
+        None => EventKind::BrokerReleased,
+    })
+}

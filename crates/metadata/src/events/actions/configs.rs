@@ -1,0 +1,88 @@
+//! Actions on configs, one for each name. A sensitive value never gets past this module.
+
+use std::collections::BTreeSet;
+
+use super::Collector;
+use crate::command::Command;
+use crate::config::is_sensitive;
+use crate::events::{ConfigChange, EventKind, EventSubject};
+use crate::names::Principal;
+use crate::scope::Scope;
+use crate::throttle::{LISTS, RATES};
+use crate::topic::Topic;
+
+/// No client can write a longer value. The limit here keeps every event small, whatever else does.
+const VALUE_BYTES_MAX: usize = 32 << 10;
+/// How much of a value a message quotes.
+const QUOTED_BYTES_MAX: usize = 100;
+
+impl Collector<'_> {
+    pub(super) fn change_topic_configs(&mut self, old: &Topic, new: &Topic) {
+        let configs = old.configs.iter().chain(new.configs.iter());
+        let names: BTreeSet<&str> = configs.map(|(name, _)| name).collect();
+        for name in names {
+            let values = [old, new].map(|topic| topic.configs.own(name));
+            if values[0] != values[1] {
+                self.change_config(EventSubject::Topic(new.name.clone()), name, values);
+            }
+        }
+    }
+
+    pub(super) fn change_config(
+        &mut self,
+        subject: EventSubject,
+        name: &str,
+        [old, new]: [Option<&str>; 2],
+    ) {
+        let is_automatic = self.envelope.principal == Principal::controller();
+        let is_throttle = LISTS.contains(&name) || RATES.contains(&name);
+        let kind = match &subject {
+            EventSubject::Scope(Scope::Broker(_)) if is_sensitive(name) => EventKind::SecretChanged,
+            // A job's own events have its rate, and its lists change with every move.
+            _ if is_throttle && (is_automatic || self.is_job_edit()) => return,
+            _ if is_throttle => EventKind::ThrottleChanged,
+            _ if is_automatic => EventKind::ConfigOverridden,
+            _ => EventKind::ConfigChanged,
+        };
+        let resource = subject.to_string();
+        let owner = format!("{} of {}", name.escape_debug(), resource.escape_debug());
+        let (text, values) = match (kind, new) {
+            (EventKind::SecretChanged, Some(_)) => (owner, [None, None]),
+            (EventKind::SecretChanged, None) => (format!("{owner} to the default"), [None, None]),
+            _ => {
+                let text = format!("{owner} from {} to {}", quoted(old), quoted(new));
+                (text, [old, new])
+            }
+        };
+        let [old_value, new_value] =
+            values.map(|value| value.map(|it| prefix(it, VALUE_BYTES_MAX).to_owned()));
+        self.add(kind, subject, text).config = Some(ConfigChange {
+            name: name.to_owned(),
+            old_value,
+            new_value,
+        });
+    }
+
+    fn is_job_edit(&self) -> bool {
+        matches!(self.envelope.command, Command::EditMoveJob(_))
+    }
+}
+
+/// Lists a topic's own configs, none of which is sensitive.
+pub(super) fn overrides(topic: &Topic) -> String {
+    let setting = |(name, value)| format!("{name}={}", quoted(Some(value)));
+    let settings: Vec<String> = topic.configs.iter().map(setting).collect();
+    settings.join(", ")
+}
+
+fn quoted(value: Option<&str>) -> String {
+    match value {
+        None => "the default".to_owned(),
+        Some(value) if value.len() <= QUOTED_BYTES_MAX => format!("{value:?}"),
+        Some(value) => format!("{:?}...", prefix(value, QUOTED_BYTES_MAX)),
+    }
+}
+
+fn prefix(text: &str, bytes_max: usize) -> &str {
+    &text[..text.floor_char_boundary(bytes_max)]
+}

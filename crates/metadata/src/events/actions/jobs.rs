@@ -1,0 +1,53 @@
+//! Actions on move jobs. Progress is not one.
+
+use super::Collector;
+use crate::events::{EventKind, EventSubject};
+use crate::moves::{Goal, JobState, MoveJob};
+use crate::property::Property;
+
+impl Collector<'_> {
+    pub(super) fn put_job(&mut self, row: &Property) {
+        let Some(new) = MoveJob::from_header(row) else {
+            return;
+        };
+        let old = self.before.jobs().get(new.id);
+        let is_same = |old: &MoveJob| {
+            old.spec == new.spec && old.state == new.state && old.is_stale == new.is_stale
+        };
+        let kind = match (old, new.state) {
+            (Some(old), _) if is_same(old) => return,
+            (_, JobState::Failed) => EventKind::JobFailed,
+            (_, JobState::Completed | JobState::Cancelled) => EventKind::JobFinished,
+            (None, _) => EventKind::JobSubmitted,
+            (Some(_), _) => EventKind::JobChanged,
+        };
+        let (id, goal, owner) = (new.id, new.spec.goal.kind, new.spec.owner.as_str());
+        let throttle = new.spec.throttle.map(|rate| format!(", {rate} bytes/s"));
+        let throttle = throttle.unwrap_or_default();
+        let state = new.state.as_str();
+        let name = format!("{id} ({goal:?} by {owner:?}{throttle}) to {state}");
+        let action = self.add(kind, EventSubject::Job(id), name);
+        action.job = Some(id);
+        match kind {
+            EventKind::JobSubmitted => action.evidence = scope_of(&new.spec.goal),
+            EventKind::JobFailed => action.evidence = new.progress.error.unwrap_or_default(),
+            _ => {}
+        }
+    }
+}
+
+/// Describes what a job is for, because its events outlast it.
+fn scope_of(goal: &Goal) -> String {
+    let brokers: Vec<String> = goal.brokers.iter().map(ToString::to_string).collect();
+    let factor = Some(goal.replication_factor).filter(|factor| *factor > 0);
+    let factor = factor.map(|factor| factor.to_string()).unwrap_or_default();
+    let parts = [
+        ("brokers", brokers.join(", ")),
+        ("replication factor", factor),
+        ("topics", goal.topics.join(", ")),
+        ("except topics", goal.excluded_topics.join(", ")),
+    ];
+    let parts = parts.iter().filter(|(_, value)| !value.is_empty());
+    let parts = parts.map(|(name, value)| format!("{name} {value}"));
+    parts.collect::<Vec<_>>().join("; ")
+}
