@@ -54,7 +54,7 @@ async fn assert_matches_rest(browser: &Browser, rest: &Rest) -> anyhow::Result<(
             format!("Node {leader} is the controller in term {term}."),
             format!("feature level {level}."),
             format!("{leader}\tcontroller\tup"),
-            format!("Node {leader} became leader in term {term}"),
+            format!("Node {leader} became the controller of voters 1, 2, 3: term {term}"),
             format!("SQL index\n{}", quorum["projection"]["index"]),
         ];
         Ok(parts.iter().all(|part| shown.contains(part)).then_some(()))
@@ -137,7 +137,7 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     quorum.node(controller)?.kill()?;
     wait_for_text(&browser, "#verdict.warn p", "no more failures.").await?;
     quorum.fence_broker().await?;
-    wait_for_text(&browser, "#events", "Broker 103 was fenced").await?;
+    wait_for_text(&browser, "#events", "Fenced broker 103").await?;
     wait_for_text(&browser, "#totals .bad", "Offline\n1").await?;
     let topic = json!({"topicName": "payments", "numPartitions": 12, "replicationFactor": 2});
     quorum.post("/topics", &topic).await?;
@@ -150,7 +150,8 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     let dead = format!("Node {controller}");
     for (selector, part) in [
         ("#events", format!("{dead} stopped responding")),
-        ("#members", format!("{controller}\tfollower\tdown")),
+        // The new controller does not know how far the node had got.
+        ("#members", format!("{controller}\tfollower\tdown\t–")),
         ("#verdict li", format!("{dead} is not responding")),
         ("#verdict.bad strong", "Offline partitions: 1.".to_owned()),
     ] {
@@ -172,8 +173,7 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     quorum.node(follower)?.wait_until_ready().await?;
     assert_matches_rest(&browser, &quorum.rest(follower)?).await?;
     let events = browser.texts("#events li").await?.concat();
-    assert!(events.contains("This node started"), "{events}");
-    assert!(!events.contains("Membership changed"), "{events}");
+    assert!(events.contains("Fenced broker 103"), "{events}");
     // The quorum is healthy again, but no view may look all-clear.
     navigate(&browser, "view=settings").await?;
     wait_for_text(&browser, "#settings", "num.io.threads").await?;

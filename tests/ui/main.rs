@@ -7,6 +7,7 @@
 
 mod access;
 mod browser;
+mod events;
 mod moves;
 mod quarantine;
 mod sizes;

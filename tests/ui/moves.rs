@@ -41,8 +41,13 @@ async fn web_ui_lists_a_job_with_what_it_waits_for() -> anyhow::Result<()> {
         json!({"goal": "DRAIN", "brokers": [101], "topics": ["audit"], "throttle": 1_000_000});
     let request = json!({"plan": plan});
     let mut job = rest.post("/move-jobs", &request).await?.success()?.json;
-    let running = format!("running\t{}\t0 of 1", job["owner"].as_str().unwrap());
-    for part in [running.as_str(), "1.00 MB/s", "broker 103 (catching up)"] {
+    let running = format!("running\t{}\t20", job["owner"].as_str().unwrap());
+    for part in [
+        running.as_str(),
+        "0 of 1",
+        "1.00 MB/s",
+        "broker 103 (catching up)",
+    ] {
         wait_for_text(&browser, "#jobs tbody", part).await?;
     }
     let path = format!("/move-jobs/{}", job["id"]);

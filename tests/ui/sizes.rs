@@ -2,7 +2,6 @@
 
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_api::rest::cluster_health::ClusterHealth;
-use dmq_api::rest::health::ExplainedEvents;
 use dmq_api::rest::sizes::{BrokerSizes, ByteSize, TopicSizes};
 use dmq_harness::browser::Browser;
 use dmq_harness::local::{Quorum, QuorumOptions, wait_until};
@@ -60,10 +59,6 @@ async fn assert_names_log_directories(
     let mut verdict = quorum.rest(1)?.get("/health").await?.json;
     verdict["warnings"] = json!([BrokerProblem::new("/b is 93% full", "")]);
     respond::<ClusterHealth>(browser, "/health", verdict).await?;
-    let event = json!({"timestamp": 1, "brokerId": 102, "directoryId": "abc"});
-    let revert = json!({"timestamp": 2, "message": "reverted a:0"});
-    let events = json!({"events": [], "offlineDirectories": [event], "moves": [revert]});
-    respond::<ExplainedEvents>(browser, "/quorum/health/events", events).await?;
     // Any write makes the page load the directories again.
     let topic = json!({"topicName": "more", "assignments": [[102]]});
     quorum.post("/topics", &topic).await?;
@@ -72,14 +67,7 @@ async fn assert_names_log_directories(
     wait_for_text(browser, "#broker", "directory /a offline demoted").await?;
     let rows = ["/a\tabc\toffline\t–\t2", "/b\t–\tonline\t93%\t0"];
     wait_for_rows(browser, "#directories", &rows).await?;
-    navigate(browser, "").await?;
-    wait_for_text(browser, "#events", "Reverted a:0").await?;
-    wait_for_text(
-        browser,
-        "#events",
-        "directory abc of broker 102 went offline",
-    )
-    .await
+    navigate(browser, "").await
 }
 
 /// Expects each view to give its reason once, and ends on the topic list.

@@ -98,7 +98,7 @@ impl Rest {
         self.call(Method::DELETE, path, None).await
     }
 
-    async fn call(
+    pub async fn call(
         &self,
         method: Method,
         path: &str,

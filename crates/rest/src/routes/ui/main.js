@@ -10,6 +10,7 @@ import { currentRoute, hashOf, viewOf } from "./route.js";
 import { forgetVerdict, loadVerdict, showVerdict, verdictOf } from "./verdict.js";
 import { aclsView, quotasView } from "./views/access.js";
 import { brokerView, brokersView } from "./views/brokers.js";
+import { eventsView } from "./views/events.js";
 import { overview, readSummary } from "./views/overview.js";
 import { partitionsView } from "./views/partitions.js";
 import { handlePreview } from "./views/preview.js";
@@ -39,6 +40,7 @@ const VIEWS = new Map(
     topic: topicView,
     partitions: partitionsView,
     reassignments: reassignmentsView,
+    events: eventsView,
     acls: aclsView,
     quotas: quotasView,
     settings: settingsView,

@@ -11,6 +11,7 @@ const TABS = {
   topics: "Topics",
   partitions: "Partitions",
   reassignments: "Reassignments",
+  events: "Events",
   acls: "ACLs",
   quotas: "Quotas",
   settings: "Settings",

@@ -13,6 +13,11 @@ import { encode } from "./api.js";
  * @property {string} [page] The page of a list whose length is known, starting at 1.
  * @property {string} [after] The cursor in a list whose length is unknown.
  * @property {string} [filter] The partition filter, as named by the REST API.
+ * @property {string} [kind] Lists only the events of this kind.
+ * @property {string} [actor]
+ * @property {string} [ofTopic]
+ * @property {string} [ofBroker]
+ * @property {string} [hours] Lists only the events of this many hours.
  */
 
 /** @returns {Route} */

@@ -41,8 +41,8 @@
 /** @typedef {{quorum: Quorum, health: Health}} Status */
 
 /**
- * @typedef {{kind: string, subject: string | null, message: string, command: string,
- *   isCritical: boolean}} Finding
+ * @typedef {{kind: string, subject: string | null, advice: string | null, message: string,
+ *   command: string, isCritical: boolean}} Finding
  * @typedef {Record<"problems" | "warnings" | "notes", Finding[]>} Findings
  * @typedef {Findings & {healthy: boolean, headline: string}} ClusterHealth From `GET /health`.
  */
@@ -181,6 +181,7 @@
  * @property {string} description
  * @property {string} state
  * @property {number | null} throttle
+ * @property {number} submittedAtMs
  * @property {number | null} finishedAtMs
  * @property {{message: string}[]} waitingFor
  * @property {string | null} error
@@ -237,20 +238,24 @@
 /** @typedef {{name: string, value: string | null, source: string, sensitive: boolean}} Config */
 
 /**
- * @typedef {object} RoleEvent A change of the node's role, term or controller.
- * @property {number} sequence
- * @property {number} timestamp
- * @property {number} term
- * @property {number | null} leaderId
- * @property {number} membershipIndex
- * @property {boolean} stopping
+ * @typedef {object} ClusterEvent
+ * @property {string} id
+ * @property {number} index
+ * @property {number} timeMs
+ * @property {string} kind
+ * @property {string} subject
+ * @property {number | null} jobId
+ * @property {string} actor
+ * @property {string} message
+ * @property {string | null} evidence
  */
 
 /**
- * @typedef {{sequence: number, timestamp: number, kind: string, id: number, reason?: string}}
- *   HealthEvent
+ * @typedef {object} HistoryPage From `GET /events`.
+ * @property {ClusterEvent[]} events
+ * @property {boolean} hasMore
+ * @property {number | null} startsAtMs
+ * @property {{kind: string, dropped: number, startsAtMs: number}[]} truncated
  */
-
-/** @typedef {{timestamp: number, brokerId: number, directoryId: string}} DirectoryEvent */
 
 export {};

@@ -8,6 +8,7 @@ import { PAGE_SIZE, emptyPage, numberedPager, offsetOf } from "../pager.js";
 import { brokerSizes } from "../sizes.js";
 import { brokerConditions, brokerState } from "../states.js";
 import { badge, bar, card, facts, link, message, note, table } from "../widgets.js";
+import { recentEventsCard } from "./events.js";
 import { partitionsCard } from "./partitions.js";
 import { settingsCard } from "./settings.js";
 
@@ -130,7 +131,8 @@ export async function brokerView(route, read) {
   const broker = (await readBrokers(read)).brokers.find(({ id }) => String(id) === route.broker);
   const tools = [link(parentOf(route), "Close")];
   const top = { id: "broker", title: `Broker ${route.broker}`, isWide: true, tools };
-  if (!broker) return [card(top, note("This broker does not exist."))];
+  const events = await recentEventsCard(read, route);
+  if (!broker) return [card(top, note("This broker does not exist.")), events];
   const details = facts({
     "State": brokerState(broker),
     "Quarantine": quarantineOf(broker),
@@ -151,7 +153,8 @@ export async function brokerView(route, read) {
     settingsCard(read, `brokers/${broker.id}`, "Settings"),
   ]);
   const error = broker.size?.error ? `Failed to measure this broker: ${broker.size.error}` : "";
-  return [card(top, details, note(error), listeners(broker)), ...directoryCards(broker), ...cards];
+  const about = card(top, details, note(error), listeners(broker));
+  return [about, ...directoryCards(broker), ...cards, events];
 }
 
 /** @param {Broker} broker */

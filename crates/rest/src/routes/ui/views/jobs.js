@@ -3,7 +3,7 @@
 import { get } from "../api.js";
 import { latest } from "../background.js";
 import { element } from "../dom.js";
-import { byteRate, bytes, duration, number } from "../format.js";
+import { byteRate, bytes, dateTime, duration, number } from "../format.js";
 import { badge, bar, card, message, table } from "../widgets.js";
 
 /** @import { Copy, Job } from "../types.js" */
@@ -19,11 +19,13 @@ const COLUMNS = [
   { title: "Job", style: "name", cell: ({ id, description }) => `#${id} ${description}` },
   { title: "State", cell: ({ state }) => badge(TONES[state] ?? "info", state.toLowerCase()) },
   { title: "Owner", cell: ({ owner }) => owner },
+  { title: "Submitted", cell: ({ submittedAtMs }) => dateTime(submittedAtMs) },
+  { title: "Finished", cell: ({ finishedAtMs: at }) => (at ? dateTime(at) : null) },
   { title: "Moves done", style: "number", cell: movesDone },
   { title: "Copied", cell: copied },
   { title: "Time left", cell: ({ remainingMs: ms }) => (ms ? duration(ms) : null) },
   { title: "Throttle", cell: ({ throttle }) => (throttle ? byteRate(throttle) : "none") },
-  { title: "Details", style: "name", cell: details },
+  { title: "Details", style: "text", cell: details },
 ];
 
 export async function jobsCard() {

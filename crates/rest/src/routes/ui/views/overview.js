@@ -8,7 +8,7 @@ import { hashOf } from "../route.js";
 import { PARTITION_STATES } from "../states.js";
 import { unfinishedNotice } from "../verdict.js";
 import { badge, card, facts, link, note } from "../widgets.js";
-import { eventsCard } from "./events.js";
+import { timelineCard } from "./events.js";
 import { membersCard } from "./members.js";
 import { topicTable } from "./topics.js";
 
@@ -22,7 +22,7 @@ const TOPICS_SHOWN = 5;
 
 /** @type {View} */
 export async function overview(_route, read, { quorum, health }, summary) {
-  const [events, load] = await Promise.all([eventsCard(), summary && read("load")]);
+  const [events, load] = await Promise.all([timelineCard(read), summary && read("load")]);
   const [members, node] = [membersCard(health), nodeCard(quorum)];
   if (!summary) return [members, events, node];
   /** @type {{brokers: Load[]}} */
@@ -43,8 +43,7 @@ export async function overview(_route, read, { quorum, health }, summary) {
 }
 
 /**
- * Returns null if the node has no metadata to serve, which is when its members and events matter
- * most.
+ * Returns null if the node has no metadata to serve, which is when its members matter most.
  * @param {Read} read
  * @returns {Promise<Summary | null>}
  */

@@ -6,6 +6,7 @@ import { PAGE_SIZE, emptyPage, numberedPager, offsetOf } from "../pager.js";
 import { sizesNote, topicSizes } from "../sizes.js";
 import { topicState } from "../states.js";
 import { badge, card, facts, link, note, table } from "../widgets.js";
+import { recentEventsCard } from "./events.js";
 import { partitionsCard } from "./partitions.js";
 import { settingsCard } from "./settings.js";
 
@@ -113,7 +114,8 @@ export async function topicView(route, read) {
   const topic = await findTopic(read, route.topic ?? "");
   const tools = [link(parentOf(route), "Close")];
   const top = { id: "topic", title: `Topic ${route.topic}`, isWide: true, tools };
-  if (!topic) return [card(top, note("This topic does not exist."))];
+  const events = await recentEventsCard(read, route);
+  if (!topic) return [card(top, note("This topic does not exist.")), events];
   const size = (await topicSizes([topic], true)).known.get(topic.topicName);
   const total = (/** @type {number | undefined} */ value) =>
     size?.partitionBytes.includes(null) ? `at least ${bytes(value)}` : bytes(value);
@@ -128,7 +130,7 @@ export async function topicView(route, read) {
     partitionsCard(route, read, topic.numPartitions),
     settingsCard(read, `topics/${encodeURIComponent(topic.topicName)}`, "Settings"),
   ]);
-  return [card(top, details), ...cards];
+  return [card(top, details), ...cards, events];
 }
 
 /**
