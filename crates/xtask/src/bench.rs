@@ -189,6 +189,9 @@ pub struct KafkaOptions {
     /// Run only these comma-separated faults, and no other rows unless `--rows` names them.
     #[arg(long, value_enum, value_delimiter = ',')]
     pub faults: Vec<KafkaFault>,
+    /// Number of trials of each fault. With several, the table shows medians and ranges.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
+    pub fault_trials: u16,
     /// Number of clusters on each side that share the faults. All run at the same time.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=8))]
     pub clusters: u32,

@@ -64,12 +64,17 @@ pub(super) fn run(
                     options,
                     cluster: None,
                 };
-                while let Some(&fault) = faults.get(next.fetch_add(1, Ordering::Relaxed)) {
+                loop {
+                    let number = next.fetch_add(1, Ordering::Relaxed);
+                    let Some(&fault) = faults.get(number) else {
+                        break;
+                    };
                     // This fault saturates the machine, which would be a fault in the other clusters.
                     let runs_alone = fault == KafkaFault::ManyPartitions;
                     let _exclusive = runs_alone.then(|| machine.write());
                     let _shared = (!runs_alone).then(|| machine.read());
-                    if sender.send((fault, *side, runner.run(fault))).is_err() {
+                    let result = runner.run(fault, number);
+                    if sender.send((fault, *side, result)).is_err() {
                         break;
                     }
                 }
@@ -93,6 +98,7 @@ pub(super) fn run(
     Ok(table)
 }
 
+/// Returns the fault of each trial.
 fn selected(options: &KafkaOptions) -> Vec<KafkaFault> {
     let mut faults = KafkaFault::value_variants().to_vec();
     faults.retain(|it| options.faults.is_empty() || options.faults.contains(it));
@@ -103,7 +109,7 @@ fn selected(options: &KafkaOptions) -> Vec<KafkaFault> {
             ));
         }
     }
-    faults
+    faults.repeat(options.fault_trials.into())
 }
 
 /// Runs one fault after another on the same hosts.
@@ -118,18 +124,18 @@ struct Runner<'a> {
 }
 
 impl<'a> Runner<'a> {
-    fn run(&mut self, fault: KafkaFault) -> anyhow::Result<FaultResult> {
+    fn run(&mut self, fault: KafkaFault, number: usize) -> anyhow::Result<FaultResult> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
-        runtime.block_on(self.trial(fault))
+        runtime.block_on(self.trial(fault, number))
     }
 
-    async fn trial(&mut self, fault: KafkaFault) -> anyhow::Result<FaultResult> {
-        let dir = self.dir.join(format!("{:?}-{fault:?}", self.side));
+    async fn trial(&mut self, fault: KafkaFault, number: usize) -> anyhow::Result<FaultResult> {
+        let dir = self.dir.join(format!("{:?}-{number}-{fault:?}", self.side));
         std::fs::create_dir_all(&dir)?;
         let mut cluster = self.healthy_cluster(Shape::of(fault), &dir).await?;
-        cluster.prepare(fault).await?;
+        cluster.prepare(fault, number).await?;
         let has_bulk = inject::has_bulk_traffic(fault);
         let mut clients = Clients::start(self.kafka, self.dir, &dir, &cluster, has_bulk).await?;
         sleep(LEAD_TIME).await;

@@ -191,6 +191,7 @@ mod tests {
             rows: vec![KafkaRow::Stall, KafkaRow::Shutdown],
             sides: vec![KafkaSide::Kraft, KafkaSide::Dmq],
             faults: Vec::new(),
+            fault_trials: 1,
             clusters: 1,
             trials: 5,
             seconds: 20,

@@ -53,7 +53,7 @@ fn spread(brokers: &[i32]) -> Vec<Vec<i32>> {
 
 impl Cluster<'_> {
     /// Creates the clients' topic, and the conditions that precede the fault.
-    pub(super) async fn prepare(&mut self, fault: Fault) -> anyhow::Result<()> {
+    pub(super) async fn prepare(&mut self, fault: Fault, trial: usize) -> anyhow::Result<()> {
         let mut assignment = spread(&[0, 1, 2]);
         let mut configs = Vec::new();
         match fault {
@@ -71,7 +71,8 @@ impl Cluster<'_> {
             Fault::CorruptBatch => self.corrupt_a_batch().await?,
             _ => {}
         }
-        let name = format!("{fault:?}");
+        // The group has this name too, and must not wait for the members of an earlier trial.
+        let name = format!("{fault:?}-{trial}");
         self.create(&name, &assignment, &configs).await?;
         self.topic = name;
         Ok(())

@@ -9,6 +9,7 @@ use dmq_xtask::bench::{KafkaFault, KafkaSide};
 use super::RECOVERY_LIMIT;
 use super::history::Impact;
 use crate::kafka::report::name;
+use crate::table::median_duration;
 
 const HEADER: &str = "| Fault | Controller | `acks=all` | Short timeouts | `acks=1` | Transactions \
     | librdkafka | Consumer group | Back to normal | Quarantined |\n\
@@ -33,41 +34,67 @@ pub(super) struct FaultResult {
 }
 
 impl FaultResult {
-    /// Returns what the table has no room for.
+    /// Returns what the table has no room for, or hides in a median.
     pub(super) fn details(&self) -> String {
-        let mut lines = vec![format!("{} records read back", self.records)];
+        let stall = self.impacts.first().map(|it| it.stall).unwrap_or_default();
+        let mut lines = vec![format!(
+            "acks=all stalled for {:.1} s, {} records read back",
+            stall.as_secs_f64(),
+            self.records
+        )];
         lines.extend_from_slice(&self.quarantines);
         lines.join("\n  ")
     }
-
-    fn cells(&self, side: KafkaSide, other: &Self) -> String {
-        let impacts = self.impacts.iter().zip(&other.impacts);
-        let mut cells: Vec<String> = impacts.map(|(own, other)| cell(own, other)).collect();
-        let [own, others] = [self, other].map(|it| it.recovery.unwrap_or(RECOVERY_LIMIT));
-        let over = if self.recovery.is_none() { "over " } else { "" };
-        let recovery = format!("{over}{:.0}", own.as_secs_f64());
-        cells.push(bold_if(is_slower(own, others, RECOVERY_MARGIN), recovery));
-        cells.push(match (side, self.quarantines.len()) {
-            (KafkaSide::Kraft, _) => "-".to_owned(),
-            (KafkaSide::Dmq, 0) => "no".to_owned(),
-            (KafkaSide::Dmq, 1) => "yes".to_owned(),
-            (KafkaSide::Dmq, times) => format!("{times} times"),
-        });
-        cells.join(" | ")
-    }
 }
 
-fn cell(own: &Impact, other: &Impact) -> String {
-    let over = if own.is_stalled { "over " } else { "" };
-    let stall = format!("{over}{:.1}", own.stall.as_secs_f64());
-    let mut parts = vec![bold_if(
-        is_slower(own.stall, other.stall, STALL_MARGIN),
-        stall,
-    )];
-    for (what, own, other) in [
-        ("lost", own.lost, other.lost),
-        ("failed", own.failed, other.failed),
-    ] {
+/// Renders a side's trials of one fault. Times are medians, and counts are totals.
+fn cells(side: KafkaSide, own: &[&FaultResult], other: &[&FaultResult]) -> String {
+    let impacts = |trials: &[&FaultResult], client: usize| -> Vec<Impact> {
+        trials.iter().map(|it| it.impacts[client]).collect()
+    };
+    let clients = 0..own.first().map_or(0, |it| it.impacts.len());
+    let mut cells: Vec<String> = clients
+        .map(|client| cell(&impacts(own, client), &impacts(other, client)))
+        .collect();
+    let [recovery, others] = [own, other].map(|trials| {
+        median_duration((trials.iter()).map(|it| it.recovery.unwrap_or(RECOVERY_LIMIT)))
+    });
+    let over = if recovery >= RECOVERY_LIMIT {
+        "over "
+    } else {
+        ""
+    };
+    let text = format!("{over}{:.0}", recovery.as_secs_f64());
+    cells.push(bold_if(is_slower(recovery, others, RECOVERY_MARGIN), text));
+    let quarantines: usize = own.iter().map(|it| it.quarantines.len()).sum();
+    cells.push(match (side, quarantines) {
+        (KafkaSide::Kraft, _) => "-".to_owned(),
+        (KafkaSide::Dmq, 0) => "no".to_owned(),
+        (KafkaSide::Dmq, 1) => "yes".to_owned(),
+        (KafkaSide::Dmq, times) => format!("{times} times"),
+    });
+    cells.join(" | ")
+}
+
+fn cell(own: &[Impact], other: &[Impact]) -> String {
+    let stalls = || own.iter().map(|it| it.stall);
+    let stall = median_duration(stalls());
+    // A stall that never ended is a lower bound, and so is every rank above it.
+    let seconds = |time: Duration| {
+        let is_open = own.iter().any(|it| it.is_stalled && it.stall <= time);
+        let over = if is_open { "over " } else { "" };
+        format!("{over}{:.1}", time.as_secs_f64())
+    };
+    let others = median_duration(other.iter().map(|it| it.stall));
+    let mut text = bold_if(is_slower(stall, others, STALL_MARGIN), seconds(stall));
+    if own.len() > 1 {
+        let [min, max] = [stalls().min(), stalls().max()].map(|it| seconds(it.unwrap_or(stall)));
+        text = format!("{text} ({min} to {max})");
+    }
+    let mut parts = vec![text];
+    let lost = [own, other].map(|trials| trials.iter().map(|it| it.lost).sum::<usize>());
+    let failed = [own, other].map(|trials| trials.iter().map(|it| it.failed).sum::<usize>());
+    for (what, [own, other]) in [("lost", lost), ("failed", failed)] {
         if own > 0 {
             parts.push(bold_if(own * 2 > other * 3, format!("{own} {what}")));
         }
@@ -87,9 +114,17 @@ fn bold_if(is_worse: bool, text: String) -> String {
     }
 }
 
-/// The results so far. That of a failed trial is `None`.
+/// The result of a failed trial is `None`.
+type Trials = Vec<Option<FaultResult>>;
+
+/// Returns `None` if a trial has failed, because leaving it out could flatter a side.
+fn measured(trials: &Trials) -> Option<Vec<&FaultResult>> {
+    trials.iter().map(Option::as_ref).collect()
+}
+
+/// The results so far.
 #[derive(Default)]
-pub(in crate::kafka) struct Table(BTreeMap<KafkaFault, BTreeMap<KafkaSide, Option<FaultResult>>>);
+pub(in crate::kafka) struct Table(BTreeMap<KafkaFault, BTreeMap<KafkaSide, Trials>>);
 
 impl Table {
     pub(super) fn record(
@@ -98,14 +133,15 @@ impl Table {
         side: KafkaSide,
         result: Option<FaultResult>,
     ) {
-        self.0.entry(fault).or_default().insert(side, result);
+        let sides = self.0.entry(fault).or_default();
+        sides.entry(side).or_default().push(result);
     }
 
     pub(in crate::kafka) fn has_failures(&self) -> bool {
         self.0
             .values()
             .flat_map(BTreeMap::values)
-            .any(Option::is_none)
+            .any(|trials| measured(trials).is_none())
     }
 
     pub(in crate::kafka) fn markdown(&self) -> String {
@@ -117,12 +153,12 @@ impl Table {
         let value = fault.to_possible_value();
         let mut title = value.and_then(|it| it.get_help().map(ToString::to_string));
         let sides = || self.0.get(&fault).into_iter().flatten();
-        let lines = sides().map(|(&side, result)| {
+        let lines = sides().map(|(&side, trials)| {
             let other = sides()
                 .find(|(it, _)| **it != side)
-                .and_then(|(_, it)| it.as_ref());
-            let cells = match result {
-                Some(result) => result.cells(side, other.unwrap_or(result)),
+                .and_then(|(_, it)| measured(it));
+            let cells = match measured(trials) {
+                Some(own) => cells(side, &own, other.as_ref().unwrap_or(&own)),
                 None => "not measured | - | - | - | - | - | - | -".to_owned(),
             };
             let title = title.take().unwrap_or_default();
@@ -156,12 +192,25 @@ mod tests {
 
     #[test]
     fn cell_is_bold_only_where_it_is_clearly_worse() {
-        assert_eq!(cell(&impact(1_900, 0, 0), &impact(100, 9, 9)), "1.9");
-        assert_eq!(cell(&impact(9_000, 0, 0), &impact(5_000, 0, 0)), "**9.0**");
+        assert_eq!(cell(&[impact(1_900, 0, 0)], &[impact(100, 9, 9)]), "1.9");
         assert_eq!(
-            cell(&impact(40_000, 1, 12), &impact(30_000, 0, 10)),
+            cell(&[impact(9_000, 0, 0)], &[impact(5_000, 0, 0)]),
+            "**9.0**"
+        );
+        assert_eq!(
+            cell(&[impact(40_000, 1, 12)], &[impact(30_000, 0, 10)]),
             "40.0, **1 lost**, 12 failed"
         );
+    }
+
+    #[test]
+    fn cell_of_several_trials_has_the_median_the_range_and_the_totals() {
+        let mut own = [impact(9_000, 1, 0), impact(600, 0, 0), impact(900, 2, 0)];
+        let other = [impact(8_000, 0, 0), impact(100, 0, 0), impact(8_200, 0, 0)];
+        assert_eq!(cell(&own, &other), "0.9 (0.6 to 9.0), **3 lost**");
+        assert_eq!(cell(&other, &own), "**8.0** (0.1 to 8.2)");
+        own[0].is_stalled = true;
+        assert_eq!(cell(&own, &other), "0.9 (0.6 to over 9.0), **3 lost**");
     }
 
     #[test]
