@@ -75,21 +75,22 @@ pub(in crate::plan) fn recovery_hint(view: &View<'_>) -> String {
         format!("{} (term {term}, index {index})", survivor.pod.name)
     });
     let each: Vec<String> = each.collect();
-    let rebuild = view.spec().kafka.as_ref().map(|_| {
+    let advice = if view.spec().kafka.is_some() {
         format!(
-            " The Kafka brokers may have newer metadata than any of them, so prefer `kubectl dmq \
-             kafka rebuild -n {} -q {}`.",
+            "The Kafka brokers may have newer metadata than any of them, so prefer `kubectl dmq \
+             kafka rebuild -n {} -q {}`. Only if you cannot rebuild, run:",
             view.observed.cluster.in_namespace(),
             view.name()
         )
-    });
+    } else {
+        "To recover, run:".to_owned()
+    };
     format!(
         ". If the other volumes are permanently lost, the quorum can be recovered from {}. \
          Reachable members, most recent log first: {}. Recovery wipes the other members' volumes \
-         and loses any writes stored only there.{} To recover, run:\n{}",
+         and loses any writes stored only there. {advice}\n{}",
         best.pod.name,
         each.join(", "),
-        rebuild.unwrap_or_default(),
         command(view, best.ordinal),
     )
 }

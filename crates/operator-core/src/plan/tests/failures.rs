@@ -12,7 +12,7 @@ use crate::plan::{Requeue, Stage};
 use crate::report;
 
 /// Marks `Available` as `False` for the last `seconds`.
-fn unavailable(fixture: Fixture, seconds: i64) -> Fixture {
+pub(super) fn unavailable(fixture: Fixture, seconds: i64) -> Fixture {
     let since = Time(fixture.observed.now - jiff::SignedDuration::from_secs(seconds));
     fixture.status(|status| {
         status.conditions = vec![Condition {

@@ -5,6 +5,7 @@ use dmq_crd::condition::BROKERS_SERVED;
 use dmq_crd::names::{REBUILT_BACKUP, annotation::REBUILD_FROM};
 use dmq_crd::status::OperationType;
 
+use super::failures::unavailable;
 use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::World;
 use super::recovering::until;
@@ -102,6 +103,21 @@ fn lost_data_names_the_rebuild_and_the_newest_backup_instead_of_an_empty_start()
     ]
     .map(|part| plan.message().find(part).expect(part));
     assert!(positions.is_sorted() && !plan.message().contains("delete"));
+}
+
+#[test]
+fn lost_majority_offers_a_forced_recovery_only_as_the_fallback_of_a_rebuild() {
+    let lost = Fixture::running(3).leaderless().gone(1);
+    let lost = unavailable(lost.failed(2, "CrashLoopBackOff"), 60);
+    assert!(lost.plan().message().contains("To recover, run:"));
+    let plan = with_kafka(lost).plan();
+    let positions = [
+        "kubectl dmq kafka rebuild",
+        "Only if you cannot rebuild",
+        "dmq.io/recover-quorum",
+    ]
+    .map(|part| plan.message().find(part).expect(part));
+    assert!(positions.is_sorted(), "{}", plan.message());
 }
 
 #[test]
