@@ -140,13 +140,13 @@ const RECOVER: Steps = &[
 ];
 
 const UPGRADE: Steps = &[
-    ("certificates", Skip("this quorum has no Kafka listener")),
     ("operator", Run),
     ("start", Run),
     ("canary", Prints("dmq.io/approved-revision=")),
     ("approve", Custom(approve_upgrade)),
     ("finish", Run),
     ("verify", Prints("Level:")),
+    ("certificates", Skip("this quorum has no Kafka listener")),
 ];
 
 const SECURE: Steps = &[

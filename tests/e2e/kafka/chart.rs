@@ -15,8 +15,9 @@ use super::release::{BROKERS, Release};
 
 type Step = fn(&mut Release) -> anyhow::Result<()>;
 
-const STEPS: [(&str, Step); 6] = [
+const STEPS: [(&str, Step); 8] = [
     ("helm test, racks and sizes", check_installation),
+    ("securing the REST API", secure_rest_api),
     ("changing a broker property", change_property),
     (
         "draining a node while another broker hangs",
@@ -25,6 +26,7 @@ const STEPS: [(&str, Step); 6] = [
     ("scaling to 4 brokers and back", scale),
     ("rolling back a bad image", roll_back),
     ("upgrading Kafka", upgrade_kafka),
+    ("producing and consuming with Kafka's tools", greet),
 ];
 
 #[test]
@@ -85,6 +87,26 @@ fn check_installation(release: &mut Release) -> anyhow::Result<()> {
             "{host} is not in {zone}:\n{printed}"
         );
     }
+    Ok(())
+}
+
+/// Follows the guide for a release that exists already.
+fn secure_rest_api(release: &mut Release) -> anyhow::Result<()> {
+    let before = release.broker_processes()?;
+    release.upgrade("quorum.tls.clients.mode=SelfManaged")?;
+    let printed = release.run_guide("reader-token")?;
+    ensure!(printed.contains("single"), "{printed}");
+    let ca = release.shell.out("cat rest-ca.crt")?;
+    ensure!(ca.contains("BEGIN CERTIFICATE"), "{ca}");
+    let ns = release.quorum.namespace();
+    let write = format!("DMQ_TOKEN=$(cat reader-token) kubectl dmq topics create denied -n {ns}");
+    let error = release.shell.out(&write).err();
+    let error = error.context("a reader has created a topic")?.to_string();
+    ensure!(error.contains("writer"), "{error}");
+    ensure!(
+        release.broker_processes()? == before,
+        "a broker has restarted"
+    );
     Ok(())
 }
 
@@ -240,6 +262,12 @@ fn upgrade_kafka(release: &mut Release) -> anyhow::Result<()> {
         .map(|it| it["spec"]["containers"][0]["image"].as_str())
         .collect();
     ensure!(images == [Some(IMAGE)].into(), "{images:?}");
+    Ok(())
+}
+
+fn greet(release: &mut Release) -> anyhow::Result<()> {
+    let printed = release.run_guide("greetings")?;
+    ensure!(printed.lines().any(|it| it == "hello"), "{printed}");
     Ok(())
 }
 

@@ -159,7 +159,7 @@ impl Release {
         let (_, block) = blocks.find(|it| it.0 == tag).context("no such block")?;
         let ns = self.quorum.namespace();
         let script = format!(
-            r#"export HELM_NAMESPACE={ns}; cd '{}'
+            r#"export HELM_NAMESPACE={ns}; ln -sfn '{}/charts' charts
             kubectl() {{ command kubectl "$1" --namespace={ns} "${{@:2}}"; }}
             {block}"#,
             checkout().display()

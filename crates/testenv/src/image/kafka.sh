@@ -41,6 +41,8 @@ END
 launcher kafka-server-start.sh kafka.Kafka
 launcher kafka-storage.sh kafka.tools.StorageTool
 launcher kafka-features.sh org.apache.kafka.tools.FeatureCommand
+launcher kafka-console-producer.sh org.apache.kafka.tools.ConsoleProducer
+launcher kafka-console-consumer.sh org.apache.kafka.tools.consumer.ConsoleConsumer
 launcher kafka-topics.sh org.apache.kafka.tools.TopicCommand
 if grep -q org/apache/kafka/tools/ConfigCommand.class "$libs"/kafka-tools-[0-9]*.jar; then
     launcher kafka-configs.sh org.apache.kafka.tools.ConfigCommand
