@@ -1,5 +1,5 @@
 //! The faults, one per file. To add one, implement [`Fault`] in a new file and list it below. The
-//! first line of the file becomes its description in `docs/development/testing.md`.
+//! first line of the file becomes its description in `docs/development/suites.md`.
 
 mod bridge;
 mod database_emptied;
@@ -133,7 +133,7 @@ mod tests {
 
     use super::*;
 
-    const PAGE: &str = "../../docs/development/testing.md";
+    const PAGE: &str = "../../docs/development/suites.md";
     const BEGIN: &str = "<!-- faults:begin -->\n";
     const END: &str = "<!-- faults:end -->";
 
