@@ -1,4 +1,4 @@
-//! The web UI.
+//! The web UI and the manual's website.
 #![allow(
     clippy::unwrap_used,
     clippy::print_stdout,
@@ -8,6 +8,7 @@
 mod access;
 mod browser;
 mod events;
+mod manual;
 mod moves;
 mod quarantine;
 mod sizes;

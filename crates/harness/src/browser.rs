@@ -75,9 +75,12 @@ impl Browser {
 
     /// Opens the web UI of the node on the given REST port.
     pub async fn open(&self, port: u16) -> anyhow::Result<()> {
-        self.call("url", json!({"url": format!("http://127.0.0.1:{port}/")}))
-            .await
-            .map(drop)
+        self.visit(&format!("http://127.0.0.1:{port}/")).await
+    }
+
+    /// Opens any page.
+    pub async fn visit(&self, url: &str) -> anyhow::Result<()> {
+        self.call("url", json!({"url": url})).await.map(drop)
     }
 
     /// Evaluates a JavaScript expression.

@@ -1,4 +1,5 @@
-//! Installs the tools that lint and the release tests run, and keeps them in the cache directory.
+//! Installs the tools for lint, the manual's website and the release tests, and keeps them in the
+//! cache directory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,6 +14,8 @@ use crate::{apt, conda, process};
 const ACTIONLINT: &str = "1.7.12";
 const CARGO_DENY: &str = "0.19.0";
 const KIND: &str = "0.30.0";
+const MDBOOK: &str = "0.5.2";
+const MDBOOK_MERMAID: &str = "0.17.0";
 /// The closest version to `rust-toolchain.toml` that comes with the macOS standard library.
 const CONDA_RUST: &str = "1.96.0";
 
@@ -26,14 +29,17 @@ pub fn actionlint() -> anyhow::Result<PathBuf> {
 
 /// Returns the path of `cargo-deny`, which comes from conda-forge or is built with Cargo.
 pub fn cargo_deny() -> anyhow::Result<PathBuf> {
-    from_conda_or_source("cargo-deny", CARGO_DENY, |prefix| {
-        // The workspace's target directory may be locked by another build.
-        let target = tempfile::tempdir_in(prefix)?;
-        let mut install = cargo(&["install", "--locked", "cargo-deny", "--version", CARGO_DENY]);
-        install.arg("--root").arg(prefix);
-        install.arg("--target-dir").arg(target.path());
-        process::run(install)
-    })
+    from_conda_or_cargo("cargo-deny", CARGO_DENY)
+}
+
+/// Returns the path of `mdbook`, which comes from conda-forge or is built with Cargo.
+pub fn mdbook() -> anyhow::Result<PathBuf> {
+    from_conda_or_cargo("mdbook", MDBOOK)
+}
+
+/// Returns the path of mdBook's plugin for diagrams, which is installed like [`mdbook`].
+pub fn mdbook_mermaid() -> anyhow::Result<PathBuf> {
+    from_conda_or_cargo("mdbook-mermaid", MDBOOK_MERMAID)
 }
 
 /// Returns a `rustc` that has the standard library of `target`: the toolchain's own if it has that
@@ -92,6 +98,17 @@ fn go_install(prefix: &Path, package: &str, version: &str) -> anyhow::Result<()>
     install.arg("install").arg(format!("{package}@v{version}"));
     install.env("GOBIN", prefix.join("bin"));
     process::run(install)
+}
+
+fn from_conda_or_cargo(name: &str, version: &str) -> anyhow::Result<PathBuf> {
+    from_conda_or_source(name, version, |prefix| {
+        // The workspace's target directory may be locked by another build.
+        let target = tempfile::tempdir_in(prefix)?;
+        let mut install = cargo(&["install", "--locked", name, "--version", version]);
+        install.arg("--root").arg(prefix);
+        install.arg("--target-dir").arg(target.path());
+        process::run(install)
+    })
 }
 
 fn from_conda_or_source(

@@ -1,10 +1,12 @@
 //! Defines the command line and dispatches to the subcommands.
 
+use std::path::PathBuf;
+
 use clap::{Parser, Subcommand};
 
 use crate::generated::{MESSAGES, OPENAPI, crds};
 use crate::{
-    bench, chaos, charts, check, ci, cluster, dist, fix, fuzz, image, mutants, replay, suite,
+    bench, chaos, charts, check, ci, cluster, dist, fix, fuzz, image, mutants, replay, site, suite,
 };
 
 /// Development commands for DMQ Metadata.
@@ -57,6 +59,12 @@ enum Command {
         #[arg(long)]
         write: bool,
     },
+    /// Build the manual as a searchable website.
+    Site {
+        /// A new directory for the site. Defaults to `site` in the target directory.
+        #[arg(long)]
+        output: Option<PathBuf>,
+    },
     /// Run the full-node simulation, or replay one of its seeds.
     Sim(replay::Options),
     /// Run random walks through the Raft core, or replay one of their seeds.
@@ -91,6 +99,7 @@ pub(crate) fn run() -> anyhow::Result<()> {
         Command::Crds { write } => crds(write),
         Command::Messages { write } => MESSAGES.iter().try_for_each(|it| it.run(write)),
         Command::Charts { write } => charts::charts(write),
+        Command::Site { output } => site::site(output),
         Command::Sim(options) => replay::run("sim", &options),
         Command::Walker(options) => replay::run("walker", &options),
         Command::Chaos(options) => chaos::chaos(&options),

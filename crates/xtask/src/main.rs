@@ -16,6 +16,7 @@ mod fuzz;
 mod generated;
 mod mutants;
 mod replay;
+mod site;
 mod suite;
 mod workers;
 

@@ -35,7 +35,7 @@ pub(super) fn missing_pages(path: &str, text: &str) -> Vec<String> {
         .collect()
 }
 
-fn split_anchor(target: &str) -> (&str, Option<&str>) {
+pub(crate) fn split_anchor(target: &str) -> (&str, Option<&str>) {
     let split = target.split_once('#');
     split.map_or((target, None), |(file, anchor)| (file, Some(anchor)))
 }
@@ -58,7 +58,7 @@ fn anchors(page: &str) -> impl Iterator<Item = String> {
 }
 
 /// Returns the targets of Markdown links, except URLs.
-fn link_targets(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn link_targets(text: &str) -> impl Iterator<Item = &str> {
     text.split("](")
         .skip(1)
         .filter_map(|rest| rest.split([')', ' ', '\n']).next())

@@ -13,6 +13,7 @@ mod tidy;
 
 use anyhow::bail;
 
+pub(crate) use self::links::{link_targets, split_anchor};
 use crate::process::{self, say};
 use crate::workspace::{cargo, in_ci};
 

@@ -52,6 +52,8 @@ pub(super) enum Need {
     Images,
     /// `skopeo` and an OCI registry, to publish a release with `cargo xtask dist`.
     Publishing,
+    /// mdBook and its plugin for diagrams, which `cargo xtask site` runs.
+    Mdbook,
     /// The path of this binary.
     Xtask,
     /// A three-node cluster with the images preloaded, plus `kubectl` and `helm`. Only one

@@ -194,6 +194,10 @@ fn satisfy(
             apt::provide(&[("skopeo", "skopeo")])?;
             path("DMQ_TEST_REGISTRY_BIN", dmq_testenv::tools::registry()?)
         }
+        Need::Mdbook => {
+            dmq_testenv::tools::mdbook()?;
+            dmq_testenv::tools::mdbook_mermaid().map(|_| Environment::new())?
+        }
         Need::Xtask => path("DMQ_XTASK_BIN", process::own_executable().into()),
         Need::AllCrashPoints => all_unless_set(CRASH_POINTS),
         // For clients outside the cluster.

@@ -243,8 +243,15 @@ pub(super) const SUITES: [Suite; 25] = [
     },
     Suite {
         name: "ui",
-        about: "the web UI in a real browser, compared with the REST API",
-        needs: &[Need::Server, Need::Memory, Need::Browser, Need::Openssl],
+        about: "the web UI and the manual's website in a real browser",
+        needs: &[
+            Need::Server,
+            Need::Memory,
+            Need::Browser,
+            Need::Openssl,
+            Need::Mdbook,
+            Need::Xtask,
+        ],
         long: Form::whole(120),
         shows_output: true,
         threads: Some(1),
