@@ -171,7 +171,7 @@ pub(crate) async fn broker_is_held(cluster: &mut Cluster) -> anyhow::Result<()> 
 pub(crate) async fn held_broker_is_not_fenced(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.step("the held broker keeps its session without heartbeats");
     cluster.brokers[0].pause()?;
-    // These take longer than the session timeout of 9 s.
+    // These take longer than a session, which lasts 10.1 s.
     wait_for_records(cluster, 24).await?;
     let broker = cluster.rest().await?.get("/brokers/0").await?.success()?;
     ensure!(broker.json["fenced"] == false, "{}", broker.json);

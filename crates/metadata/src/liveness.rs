@@ -17,6 +17,9 @@ use crate::ids::{BrokerEpoch, BrokerId, LogIndex};
 use crate::image::Brokers;
 use crate::rejection::{Rejection, RejectionCode};
 
+/// How often per session timeout KRaft looks for expired sessions.
+const KRAFT_CHECKS_PER_TIMEOUT: u64 = 8;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Heartbeat {
     pub broker_id: BrokerId,
@@ -73,6 +76,8 @@ struct LastSeen {
     /// The session does not time out before this, because the broker may still be dialling the
     /// previous controller.
     redial_until: Option<u64>,
+    /// How long the session outlasts its timeout.
+    grace: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -136,6 +141,7 @@ impl Sessions {
                 intent: None,
                 has_crashed: false,
                 redial_until: None,
+                grace: grace(self.timeout, broker),
             });
         }
     }
@@ -163,10 +169,10 @@ impl Sessions {
         }
     }
 
-    /// Leaves the broker only its session timeout.
-    pub fn end_redial(&mut self, broker: BrokerId) {
+    /// Leaves the broker only its session timeout, without a grace period or time to redial.
+    pub fn end_grace(&mut self, broker: BrokerId) {
         if let Some(last_seen) = self.last_seen.get_mut(&broker) {
-            last_seen.redial_until = None;
+            (last_seen.grace, last_seen.redial_until) = (0, None);
         }
     }
 
@@ -212,7 +218,7 @@ impl Sessions {
     }
 
     fn has_ended(&self, now: u64, last_seen: &LastSeen) -> bool {
-        let has_timed_out = now.saturating_sub(last_seen.at) >= self.timeout
+        let has_timed_out = now.saturating_sub(last_seen.at) >= self.timeout + last_seen.grace
             && last_seen.redial_until.is_none_or(|until| now >= until);
         last_seen.has_crashed || has_timed_out
     }
@@ -249,6 +255,7 @@ impl Sessions {
             intent: Some(heartbeat.intent()),
             has_crashed: false,
             redial_until: None,
+            grace: grace(self.timeout, broker),
         };
         self.last_seen.insert(broker.id, last_seen);
         let is_caught_up = heartbeat
@@ -324,6 +331,15 @@ impl Sessions {
             return Vec::new();
         }
         ended.into_iter().map(session).collect()
+    }
+}
+
+/// A Kafka broker is spared for as long as KRaft may take to notice its expired session. Fencing it
+/// sooner would lose `acks=1` records after a pause that is harmless on KRaft.
+fn grace(timeout: u64, broker: &Broker) -> u64 {
+    match broker.kafka {
+        Some(_) => timeout.div_ceil(KRAFT_CHECKS_PER_TIMEOUT),
+        None => 0,
     }
 }
 

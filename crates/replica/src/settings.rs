@@ -36,7 +36,8 @@ pub struct Settings {
     pub pin_ticks: u64,
     /// How long a caller waits for an appended membership change to complete. Default 10 s.
     pub membership_ticks: u64,
-    /// How long a broker can go without a heartbeat before it is fenced. Default 9 s.
+    /// How long a broker can go without a heartbeat before it is fenced. Default 9 s. A Kafka
+    /// broker also gets a grace period.
     pub session_ticks: u64,
     /// How long running Kafka brokers take to find a new controller. Default 5 s, because their
     /// fetches time out after 2 s.

@@ -218,7 +218,7 @@ impl Sessions {
         let is_ours = (register.cluster_id.iter()).all(|id| *id == image.cluster_id);
         if current.is_some() && is_ours {
             self.was_reached = true;
-            self.alive.end_redial(register.broker_id);
+            self.alive.end_grace(register.broker_id);
         }
         // An imported epoch may be above every index, and its successor then takes the next one.
         let successor = current.map_or(0, |broker| broker.epoch.0.saturating_add(1));

@@ -13,6 +13,8 @@ use crate::runtime::{Runtime, heartbeat, register};
 
 /// The default time for redialling, in ticks.
 const REDIAL: u64 = 1_800;
+/// How long a Kafka broker's session outlasts its timeout.
+const GRACE: u64 = SESSION.div_ceil(8);
 
 /// Returns whether this run of a Kafka broker is accepted.
 fn registers(runtime: &mut Runtime, node: usize, broker: u32, run: u32) -> bool {
@@ -96,7 +98,7 @@ fn broker_is_starting_only_while_a_new_run_keeps_asking_to_stay_fenced() {
         runtime.wait_for_response(&pending);
     }
     assert_eq!(runtime.status(0).starting_brokers, [BrokerId(1)]);
-    (0..=SESSION).for_each(|_| runtime.tick());
+    (0..=SESSION + GRACE).for_each(|_| runtime.tick());
     assert_eq!(runtime.status(0).starting_brokers, []);
 }
 
@@ -144,6 +146,38 @@ fn new_controller_waits_longer_only_for_kafka_brokers_that_may_be_redialling() {
             [redialling, arrived, restarted, native].map(|id| row(&runtime, node, id).fenced);
         assert_eq!(fenced, [is_over, true, true, true]);
     }
+}
+
+#[test]
+fn kafka_broker_is_fenced_no_sooner_than_on_kraft_but_can_be_replaced_on_time() {
+    let (healthy, woken, frozen, restarted, native, imported) = (1, 2, 3, 4, 6, 7);
+    let mut runtime = serving();
+    runtime.write(0, native, Ack::Applied).done();
+    let wait = |runtime: &mut Runtime, ticks| {
+        for _ in 0..ticks {
+            assert!(serves(runtime, 0, healthy, None));
+            runtime.tick();
+        }
+        let brokers = [woken, frozen, restarted, native, imported].into_iter();
+        Vec::from_iter(brokers.filter(|id| row(runtime, 0, *id).fenced))
+    };
+    // This one has only registered, so its session did not start with a heartbeat.
+    assert!(registers(&mut runtime, 0, imported, 1));
+    let session = BrokerSession {
+        broker_id: BrokerId(imported),
+        epoch: row(&runtime, 0, imported).epoch,
+    };
+    let unfence = runtime.propose(0, Command::UnfenceBroker(session), Ack::Applied);
+    assert!(unfence.done().outcome.is_ok());
+    for broker in [native, woken, frozen, restarted] {
+        assert!(serves(&mut runtime, 0, broker, None));
+    }
+    assert!(!registers(&mut runtime, 0, restarted, 2));
+    assert_eq!(wait(&mut runtime, SESSION), [restarted, native]);
+    assert!(registers(&mut runtime, 0, restarted, 2));
+    assert_eq!(wait(&mut runtime, GRACE - 1), [restarted, native]);
+    assert!(serves(&mut runtime, 0, woken, None));
+    assert_eq!(wait(&mut runtime, 1), [frozen, restarted, native, imported]);
 }
 
 fn quarantine(runtime: &mut Runtime, broker: u32) {

@@ -20,7 +20,7 @@ use crate::kafka::connection::{create_once, create_request, topic};
 use crate::kafka::hosts::PORT;
 use crate::kafka::supervised::Supervised;
 
-/// How long a server is away. It outlasts a controller failover followed by a broker's session.
+/// How long a server is away. It outlasts a controller failover, and a broker's session.
 const OUTAGE: Duration = Duration::from_secs(15);
 /// Separates two steps of a fault.
 const MOMENT: Duration = Duration::from_secs(1);
