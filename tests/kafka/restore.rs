@@ -73,8 +73,14 @@ pub(crate) async fn drained_replica_never_leads(cluster: &mut Cluster) -> anyhow
     let newest = (0..3_usize).max_by_key(|id| status["heldBrokers"][*id]["offset"].as_u64());
     let copy = &cluster.brokers[newest.context("no broker")?].log_dirs()[0];
     let confirm = format!("kafka confirm-recovery --broker-copy {}", copy.display());
-    let preview = dmqctl(cluster, &confirm).await.err();
-    let preview = preview.context("the preview has confirmed")?.to_string();
+    // The status shows a hold just before it is stored, and only a stored hold counts as a fetch.
+    let mut preview = String::new();
+    let are_stored = async |cluster: &mut Cluster| {
+        let error = dmqctl(cluster, &confirm).await.err();
+        preview = error.context("the preview has confirmed")?.to_string();
+        Ok(!preview.contains("has not fetched"))
+    };
+    cluster.until("the holds are stored", are_stored).await?;
     for part in [
         "pair-0: broker 0 can lead",
         "alone-0: broker 0 can lead",
