@@ -1,5 +1,5 @@
 //! Periodic partition leader elections, as in Kafka. The controller moves leadership back to
-//! preferred replicas, and runs unclean elections for offline partitions whose topics allow them.
+//! preferred replicas, and runs the unclean elections that no broker's return has triggered.
 
 use std::mem;
 use std::time::Duration;

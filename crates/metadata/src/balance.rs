@@ -1,7 +1,6 @@
 //! The preferred and unclean leader elections that the controller runs periodically.
 
 use crate::command::{Election, Operation, UpdateLeader};
-use crate::directories::is_available;
 use crate::ids::FeatureLevel;
 use crate::image::Image;
 use crate::longest_log;
@@ -36,13 +35,12 @@ pub fn elections(image: &Image) -> impl Iterator<Item = Operation> {
 
 /// Returns the unclean elections that would currently succeed. Fencing and unfencing run their own
 /// unclean elections, so this only finds partitions whose config or replicas changed while they
-/// were offline.
+/// were offline. A cancelled move, for example, can leave a single replica and no logs to compare.
 pub fn unclean_elections(image: &Image) -> impl Iterator<Item = Operation> {
     let is_enabled = image.feature_level() >= FeatureLevel::DATA_PROTECTION;
     let offline = image.offline_partitions().take_while(move |_| is_enabled);
     offline
-        .filter(|row| row.replicas.iter().any(|id| is_available(image, row, *id)))
-        .filter(|row| image.allows_unclean(row.topic_id) && !longest_log::applies(image, row))
+        .filter(|row| longest_log::has_fallback(image, row) && !longest_log::applies(image, row))
         .map(|row| election(row, Election::Unclean))
 }
 

@@ -463,6 +463,22 @@ fn single_replica_needs_no_comparison() {
 }
 
 #[test]
+fn cancelled_move_that_leaves_nothing_to_compare_elects_the_last_leader() {
+    let mut scene = Scene::new();
+    scene.run(assigned("single", &[&[1]]));
+    scene.run(reassign("single", 0, &[2]));
+    scene.crash(&[1]);
+    let balance = |scene: &mut Scene| {
+        let operations = balance::unclean_elections(&scene.cluster.image).collect();
+        scene.run(Command::Batch(Batch { operations }));
+        scene.cluster.partition("single", 0).leader
+    };
+    assert_eq!(balance(&mut scene), None);
+    scene.run(reassign("single", 0, &[]));
+    assert_eq!(balance(&mut scene), Some(BrokerId(1)));
+}
+
+#[test]
 fn election_without_a_current_choice_is_rejected() {
     let mut scene = Scene::new();
     scene.crash(&[1, 2, 3]);
