@@ -105,6 +105,7 @@ fn listener_is_protected(cluster: &mut Cluster) -> anyhow::Result<()> {
         "the NetworkPolicies allow the ports {allowed}, but not kafka"
     );
 
+    wait_for_client_certificate(cluster)?;
     certificate_is_accepted(cluster)?;
     let line = describe_features(&cluster.quorum, "anonymous.properties")?;
     let result = cluster.try_run(&["tool", &line])?;
@@ -116,6 +117,14 @@ fn listener_is_protected(cluster: &mut Cluster) -> anyhow::Result<()> {
             logs += &kubectl(&["logs", pod, "-n", cluster.quorum.namespace()])?;
         }
         Ok(logs.contains("sent no certificate").then_some(()))
+    })
+}
+
+/// The kubelet can take over a minute to show a new or changed Secret in a running pod.
+fn wait_for_client_certificate(cluster: &Cluster) -> anyhow::Result<()> {
+    let published = secret(&cluster.quorum, "meta-kafka", "keystore.pem")?;
+    until("the client's pod has the published certificate", || {
+        Ok((cluster.client_keystore()? == published.trim_end()).then_some(()))
     })
 }
 
@@ -205,14 +214,12 @@ fn rotate_ca(cluster: &mut Cluster) -> anyhow::Result<()> {
     let quorum = cluster.quorum.clone();
     let old = secret(&quorum, "meta-kafka", "keystore.pem")?;
     cluster.run_guide("rotate-ca")?;
-    let new = until("the brokers' certificate is replaced", || {
+    until("the brokers' certificate is replaced", || {
         let new = secret(&quorum, "meta-kafka", "keystore.pem")?;
-        Ok((new != old).then_some(new))
+        Ok((new != old).then_some(()))
     })?;
     delete_controller(cluster)?;
-    until("the client's pod has the new certificate", || {
-        Ok((cluster.client_keystore()? == new.trim_end()).then_some(()))
-    })?;
+    wait_for_client_certificate(cluster)?;
     // The kubelet may update the client's pod before those of the nodes.
     until("the nodes accept the new certificate", || {
         certificate_is_accepted(cluster).map(Some)
