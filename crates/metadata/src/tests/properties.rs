@@ -100,7 +100,7 @@ fn step() -> impl Strategy<Value = Step> {
             .prop_map(|(topic, partitions, factor)| Step::Create { topic, partitions, factor }),
         2 => (topic.clone(), prop::collection::vec(broker.clone(), 0..4), any::<bool>())
             .prop_map(|(topic, replicas, unclean)| Step::CreateAssigned { topic, replicas, unclean }),
-        1 => topic.clone().prop_map(|topic| Step::Delete { topic }),
+        4 => topic.clone().prop_map(|topic| Step::Delete { topic }),
         8 => (topic.clone(), 0_u32..3, any::<u8>(), 0_u8..8).prop_map(
             |(topic, partition, members, stale)| Step::Isr { topic, partition, members, stale }
         ),
