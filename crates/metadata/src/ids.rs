@@ -141,6 +141,8 @@ impl FeatureLevel {
     pub const INHERITED_RETENTION: Self = Self(8);
     /// The level that stores the event history.
     pub const EVENTS: Self = Self(9);
+    /// The level at which a changed reassignment keeps the replicas whose logs await a comparison.
+    pub const UNCOMPARED_REPLICAS: Self = Self(9);
 }
 
 impl LogTime {

@@ -463,8 +463,25 @@ fn single_replica_needs_no_comparison() {
 }
 
 #[test]
+fn changed_move_keeps_the_added_replicas_until_their_logs_are_compared() {
+    for target in [&[][..], &[1], &[1, 3]] {
+        let mut scene = Scene::new();
+        scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
+        scene.run(reassign("t", 0, &[1]));
+        scene.run(reassign("t", 0, &[1, 2, 3]));
+        scene.cluster.set_isr("t", 0, &[1, 2]);
+        scene.logs = [Some(end(0, 5)), Some(end(0, 8)), None];
+        scene.crash(&[1, 2]);
+        scene.run(reassign("t", 0, target));
+        let leaders = [scene.tick(0), scene.tick(TIMEOUT)];
+        assert_eq!(leaders, [None, Some(2)], "{target:?}");
+    }
+}
+
+#[test]
 fn cancelled_move_that_leaves_nothing_to_compare_elects_the_last_leader() {
-    let mut scene = Scene::new();
+    let mut scene = Scene::at(FeatureLevel::LONGEST_LOG);
+    scene.run(compare(true));
     scene.run(assigned("single", &[&[1]]));
     scene.run(reassign("single", 0, &[2]));
     scene.crash(&[1]);

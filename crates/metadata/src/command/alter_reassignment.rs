@@ -9,6 +9,7 @@ use crate::changes::Change;
 use crate::election::successor;
 use crate::ids::{BrokerId, FeatureLevel, PartitionId};
 use crate::image::Image;
+use crate::longest_log;
 use crate::partition::{Partition, Reassignment};
 use crate::reassignment::{completed, on_replicas};
 use crate::rejection::{Rejection, RejectionCode};
@@ -122,12 +123,18 @@ impl AlterReassignment {
 /// Returns the partition with the reassignment in progress. Merely reordering the replicas takes
 /// effect immediately.
 fn moving(image: &Image, old: &Partition, original: &[BrokerId], target: &[BrokerId]) -> Partition {
+    // Until the logs have been compared, any replica may have the longest one.
+    let awaits_comparison = image.feature_level() >= FeatureLevel::UNCOMPARED_REPLICAS
+        && !old.has_clean_replica()
+        && longest_log::applies(image, old);
     // A replica added for an earlier target may be one of the few complete copies, so keep it until
     // the reassignment completes.
     let is_needed = |id: &&BrokerId| {
         image.feature_level() >= FeatureLevel::DATA_PROTECTION
             && !original.contains(id)
-            && (old.has_committed_records(**id) || old.last_known_leader() == Some(**id))
+            && (awaits_comparison
+                || old.has_committed_records(**id)
+                || old.last_known_leader() == Some(**id))
     };
     let others = original.iter().chain(old.replicas.iter().filter(is_needed));
     let mut replicas = target.to_vec();
