@@ -58,7 +58,7 @@ data:
     # The quorum may start later than the brokers, which by default exit after a minute without it.
     initial.broker.registration.timeout.ms=600000
     # The IP address of a deleted pod may drop packets. Give up on it before the broker's session
-    # expires, which takes 9 seconds.
+    # expires, which takes about 10 seconds.
     socket.connection.setup.timeout.ms=2000
     socket.connection.setup.timeout.max.ms=4000
   # A recreated pod has a new IP address. By default, Java caches the old one for 30 seconds, and a
