@@ -159,7 +159,8 @@ fn kafka_broker_is_fenced_no_sooner_than_on_kraft_but_can_be_replaced_on_time() 
             runtime.tick();
         }
         let brokers = [woken, frozen, restarted, native, imported].into_iter();
-        Vec::from_iter(brokers.filter(|id| row(runtime, 0, *id).fenced))
+        let fenced = brokers.filter(|id| row(runtime, 0, *id).fenced);
+        fenced.collect::<Vec<_>>()
     };
     // This one has only registered, so its session did not start with a heartbeat.
     assert!(registers(&mut runtime, 0, imported, 1));
