@@ -9,9 +9,10 @@ use dmq_harness::kafka::{Broker, Connection};
 use dmq_harness::local::{Quorum, QuorumOptions};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::{ElectLeadersRequest, TopicName};
+use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Partition};
 use crate::restore::wait_for_records;
 
 const SEGMENT: &str = "00000000000000000000.log";
@@ -50,6 +51,56 @@ async fn power_cut_loses_no_record_that_a_replica_still_has() -> anyhow::Result<
         let counts = "4 chose the longest log of all replicas, 1 chose among";
         ensure!(warnings.contains(counts), "{warnings}");
         Ok(())
+    };
+    cluster.test(steps).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn move_cancelled_after_a_power_cut_loses_no_record() -> anyhow::Result<()> {
+    let options = QuorumOptions::of(1).with("kafka.brokers.election-wait-ms", "3600000");
+    let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_mixed_brokers()?;
+        cluster.start_brokers().await?;
+        let rest = cluster.rest().await?;
+        let configs = json!({"min.insync.replicas": "1"});
+        let topic = json!({"topicName": "cut", "assignments": [[0]], "configs": configs});
+        rest.post("/topics", &topic).await?.success()?;
+        cluster.in_sync("cut").await?;
+
+        cluster.step("the move copies to broker 1, and waits for broker 2");
+        cluster.brokers[2].stop().await?;
+        let item = json!({"topicName": "cut", "partitionId": 0, "replicas": [0, 1, 2]});
+        let body = json!({"partitions": [item]});
+        rest.put("/reassignments", &body).await?.success()?;
+        let has_copy = async |it: &mut Cluster| Ok(it.partitions("cut").await?[0].isr == [0, 1]);
+        cluster.until("broker 1 is in sync", has_copy).await?;
+        for value in ["a", "b", "c"] {
+            cluster.run(&["produce", "cut", value]).await?;
+        }
+        // Otherwise broker 1 might become the last known leader, which a cancel always keeps.
+        cluster.brokers[1].kill()?;
+        let is_alone = async |it: &mut Cluster| Ok(it.partitions("cut").await?[0].isr == [0]);
+        cluster.until("broker 0 is alone", is_alone).await?;
+        cluster.brokers[0].kill()?;
+        halve(&cluster.brokers[0], "cut")?;
+        for broker in &mut cluster.brokers[..2] {
+            broker.start()?;
+            broker.wait_until_ready().await?;
+        }
+
+        cluster.step("the move is cancelled before broker 2 returns");
+        let body = json!({"partitions": [{"topicName": "cut", "partitionId": 0}]});
+        let response = rest.call(Method::DELETE, "/reassignments", Some(&body));
+        let results = response.await?.success()?.json;
+        ensure!(results["failed"] == 0, "{results}");
+        cluster.brokers[2].start()?;
+        cluster.brokers[2].wait_until_ready().await?;
+        let is_reverted = |all: &[Partition]| all[0].replicas == [0] && all[0].leader == Some(0);
+        cluster.agree("cut", "is reverted", is_reverted).await?;
+        cluster.run(&["produce", "cut", "d"]).await?;
+        cluster.expect_values("cut", "a b c d").await
     };
     cluster.test(steps).await
 }
