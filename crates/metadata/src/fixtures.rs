@@ -12,8 +12,8 @@ use crate::{
     BrokerSession, ClusterId, Command, ConfigAction, ConfigEdit, ConfigResource, CreateTopic,
     DeleteTopic, DirectoryId, EnableKafka, Envelope, FeatureLevel, Fingerprint, Host, Image,
     IsrMember, LeaderRecovery, LogTime, NodeId, Outcome, Partition, PartitionId, Principal,
-    RegisterBroker, Reply, RequestId, Topic, TopicConfigs, TopicId, TopicLayout, TopicName,
-    TopicRef, UpdatePartition, WallTime, apply,
+    RegisterBroker, Reply, RequestId, SetLogComparison, Topic, TopicConfigs, TopicId, TopicLayout,
+    TopicName, TopicRef, UpdatePartition, WallTime, apply,
 };
 
 const SEED: u64 = 7;
@@ -384,6 +384,29 @@ pub fn serving_at(level: FeatureLevel, count: u32) -> Cluster {
     for id in 1..=count {
         cluster.expect(Command::RegisterBroker(kafka_broker(id)));
         cluster.unfence(id);
+    }
+    cluster
+}
+
+/// Creates a cluster that lost power while a topic's only partition grew from broker 1 to brokers 1
+/// to 3. Broker 2 had caught up. All brokers have registered again, and no logs are compared yet.
+pub fn uncompared_move(level: FeatureLevel, name: &str, topic_id: TopicId) -> Cluster {
+    let mut cluster = serving_at(level, 3);
+    let enabled = true;
+    cluster.expect(Command::SetLogComparison(SetLogComparison { enabled }));
+    cluster.expect(Command::CreateTopic(CreateTopic {
+        topic_id,
+        layout: TopicLayout::Assigned(vec![brokers(&[1])]),
+        ..create_topic(name, 1, 1)
+    }));
+    cluster.expect(reassign(name, 0, &[1, 2, 3]));
+    cluster.set_isr(name, 0, &[1, 2]);
+    cluster.expect(Command::FenceBrokers(cluster.sessions(&[1, 2, 3])));
+    for id in 1..=3 {
+        cluster.expect(Command::RegisterBroker(RegisterBroker {
+            incarnation: Some(BrokerIncarnation(Uuid::from_u64_pair(1, id.into()))),
+            ..kafka_broker(id)
+        }));
     }
     cluster
 }

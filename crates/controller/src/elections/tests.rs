@@ -5,12 +5,16 @@ use std::time::Duration;
 use dmq_ids::Rng;
 use dmq_metadata::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
 use dmq_metadata::events::EventKind;
-use dmq_metadata::fixtures::{Cluster, assigned, by_name, kafka_broker, reassign, serving_at, set};
+use dmq_metadata::fixtures::{
+    Cluster, assigned, brokers, by_name, kafka_broker, reassign, reassignment, serving_at, set,
+    uncompared_move,
+};
 use dmq_metadata::longest_log::LogEnd;
 use dmq_metadata::{
     AssignDirectories, Batch, BrokerId, BrokerIncarnation, Command, DirectoryAssignment,
     DirectoryId, Election, Envelope, FeatureLevel, LeaderEpoch, LogTime, MIN_INSYNC_REPLICAS,
-    PartitionId, RejectionCode, SetLogComparison, SetQuarantine, UpdateLeader, audit, balance,
+    PartitionId, RejectionCode, SetLogComparison, SetQuarantine, TopicId, UpdateLeader, audit,
+    balance,
 };
 use uuid::Uuid;
 
@@ -464,7 +468,7 @@ fn single_replica_needs_no_comparison() {
 
 #[test]
 fn changed_move_keeps_the_added_replicas_until_their_logs_are_compared() {
-    for target in [&[][..], &[1], &[1, 3]] {
+    for (target, last) in [(&[][..], &[1][..]), (&[1], &[1]), (&[1, 3], &[1, 3])] {
         let mut scene = Scene::new();
         scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
         scene.run(reassign("t", 0, &[1]));
@@ -475,6 +479,21 @@ fn changed_move_keeps_the_added_replicas_until_their_logs_are_compared() {
         scene.run(reassign("t", 0, target));
         let leaders = [scene.tick(0), scene.tick(TIMEOUT)];
         assert_eq!(leaders, [None, Some(2)], "{target:?}");
+
+        scene.cluster.unfence(3);
+        scene.cluster.set_isr("t", 0, &[2]);
+        scene.cluster.set_isr("t", 0, &[&[2], last].concat());
+        let row = scene.cluster.partition("t", 0);
+        assert_eq!((&row.replicas, &row.reassignment), (&brokers(last), &None));
+    }
+}
+
+#[test]
+fn job_cannot_revert_a_move_at_level_8_until_its_logs_are_compared() {
+    for (level, can_revert) in [(8, false), (9, true)] {
+        let cluster = uncompared_move(FeatureLevel(level), "t", TopicId(Uuid::from_u128(100)));
+        let preview = reassignment("t", 0, &[]).preview(&cluster.image, &cluster.partition("t", 0));
+        assert_eq!(preview.is_ok(), can_revert, "level {level}");
     }
 }
 

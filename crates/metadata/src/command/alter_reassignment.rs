@@ -62,8 +62,28 @@ impl AlterReassignment {
     /// Returns what the partition `old` would become, without an entry.
     pub fn preview(&self, image: &Image, old: &Partition) -> Result<Partition, Rejection> {
         self.check()?;
+        self.check_for(image)?;
         let row = self.started(image, old)?;
         Ok(completed(image, &row).unwrap_or(row))
+    }
+
+    /// Checks that the request drops no log that awaits a comparison. Call it before proposing,
+    /// because below level 9 `apply` must drop such a log, as the released versions do.
+    ///
+    /// # Errors
+    /// Returns `INVALID_REPLICA_ASSIGNMENT`, as KRaft does. Other errors are left to `apply`.
+    pub fn check_for(&self, image: &Image) -> Result<(), Rejection> {
+        if let Some(topic) = image.topic(&self.topic)
+            && let Some(old) = image.partition(topic.id, self.partition_id)
+            && awaits_comparison(image, old)
+            && let Ok(row) = self.started(image, old)
+            && let Some(dropped) = old.replicas.iter().find(|id| !row.is_replica(**id))
+        {
+            let rule = "the reassignment would remove this broker, which may have the longest log; \
+                        retry when the partition has a leader";
+            return Err(invalid(dropped, rule));
+        }
+        Ok(())
     }
 
     /// If a reassignment is already in progress, replaces its target but keeps its original
@@ -123,16 +143,14 @@ impl AlterReassignment {
 /// Returns the partition with the reassignment in progress. Merely reordering the replicas takes
 /// effect immediately.
 fn moving(image: &Image, old: &Partition, original: &[BrokerId], target: &[BrokerId]) -> Partition {
-    // Until the logs have been compared, any replica may have the longest one.
-    let awaits_comparison = image.feature_level() >= FeatureLevel::UNCOMPARED_REPLICAS
-        && !old.has_clean_replica()
-        && longest_log::applies(image, old);
+    let keeps_all =
+        image.feature_level() >= FeatureLevel::UNCOMPARED_REPLICAS && awaits_comparison(image, old);
     // A replica added for an earlier target may be one of the few complete copies, so keep it until
     // the reassignment completes.
     let is_needed = |id: &&BrokerId| {
         image.feature_level() >= FeatureLevel::DATA_PROTECTION
             && !original.contains(id)
-            && (awaits_comparison
+            && (keeps_all
                 || old.has_committed_records(**id)
                 || old.last_known_leader() == Some(**id))
     };
@@ -148,6 +166,11 @@ fn moving(image: &Image, old: &Partition, original: &[BrokerId], target: &[Broke
         reassignment: moves.then(|| Box::new(reassignment)),
         ..on_replicas(image, old, replicas)
     }
+}
+
+/// Until the logs have been compared, any replica may have the longest one.
+fn awaits_comparison(image: &Image, partition: &Partition) -> bool {
+    !partition.has_clean_replica() && longest_log::applies(image, partition)
 }
 
 /// Updates the topic's replication factor, which follows partition 0 as in Kafka.
