@@ -149,7 +149,7 @@ settings! {
         "File containing the PostgreSQL password; read on every new connection";
     BROKER_SESSION_TIMEOUT_MS = "broker.session-timeout-ms", Number(100, 3_600_000), "9000",
         "Time without a heartbeat after which a broker is fenced; Kafka brokers get an eighth \
-         more, as on KRaft; defaults to 30000 if compat.dmq-java is true";
+         more; defaults to 30000 if compat.dmq-java is true";
     KAFKA_PORT = "kafka.port", Number(1, 65_535), "",
         "Port on which Apache Kafka brokers use this node as a KRaft controller (preview); if \
          unset, the listener is disabled; a cluster that has served Kafka keeps Kafka's rules";
