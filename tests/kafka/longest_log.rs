@@ -85,18 +85,24 @@ async fn move_cancelled_after_a_power_cut_loses_no_record() -> anyhow::Result<()
         cluster.until("broker 0 is alone", is_alone).await?;
         cluster.brokers[0].kill()?;
         halve(&cluster.brokers[0], "cut")?;
-        for broker in &mut cluster.brokers[..2] {
-            broker.start()?;
-            broker.wait_until_ready().await?;
-        }
+        let is_offline =
+            async |it: &mut Cluster| Ok(it.partitions("cut").await?[0].leader.is_none());
+        cluster
+            .until("the partition is offline", is_offline)
+            .await?;
 
-        cluster.step("the move is cancelled before broker 2 returns");
+        cluster.step("the move is cancelled when only broker 1 has returned");
+        cluster.brokers[1].start()?;
+        cluster.brokers[1].wait_until_ready().await?;
         let body = json!({"partitions": [{"topicName": "cut", "partitionId": 0}]});
         let response = rest.call(Method::DELETE, "/reassignments", Some(&body));
         let results = response.await?.success()?.json;
         ensure!(results["failed"] == 0, "{results}");
-        cluster.brokers[2].start()?;
-        cluster.brokers[2].wait_until_ready().await?;
+        ensure!(is_offline(cluster).await?, "a replica was elected early");
+        for id in [0, 2] {
+            cluster.brokers[id].start()?;
+            cluster.brokers[id].wait_until_ready().await?;
+        }
         let is_reverted = |all: &[Partition]| all[0].replicas == [0] && all[0].leader == Some(0);
         cluster.agree("cut", "is reverted", is_reverted).await?;
         cluster.run(&["produce", "cut", "d"]).await?;

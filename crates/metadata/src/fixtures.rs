@@ -2,18 +2,21 @@
 //! and apply commands. A fixture that has its own [`Image`] uses the free functions.
 #![allow(clippy::unwrap_used, reason = "test code")]
 
+mod kafka;
+
 use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::kafka::{BrokerFeature, Registration, Voter};
+pub use self::kafka::{
+    enable, feature, kafka_broker, offline_move, serving, serving_at, voter, voters,
+};
 use crate::{
     AlterConfigs, AlterReassignment, Applied, Broker, BrokerEpoch, BrokerId, BrokerIncarnation,
     BrokerSession, ClusterId, Command, ConfigAction, ConfigEdit, ConfigResource, CreateTopic,
-    DeleteTopic, DirectoryId, EnableKafka, Envelope, FeatureLevel, Fingerprint, Host, Image,
-    IsrMember, LeaderRecovery, LogTime, NodeId, Outcome, Partition, PartitionId, Principal,
-    RegisterBroker, Reply, RequestId, SetLogComparison, Topic, TopicConfigs, TopicId, TopicLayout,
-    TopicName, TopicRef, UpdatePartition, WallTime, apply,
+    DeleteTopic, Envelope, FeatureLevel, Fingerprint, Host, Image, IsrMember, LeaderRecovery,
+    LogTime, Outcome, Partition, PartitionId, Principal, RegisterBroker, Reply, RequestId, Topic,
+    TopicConfigs, TopicId, TopicLayout, TopicName, TopicRef, UpdatePartition, WallTime, apply,
 };
 
 const SEED: u64 = 7;
@@ -325,88 +328,4 @@ pub fn reassignment(topic: &str, partition: u32, target: &[u32]) -> AlterReassig
 
 pub fn reassign(topic: &str, partition: u32, target: &[u32]) -> Command {
     Command::AlterReassignment(reassignment(topic, partition, target))
-}
-
-pub fn voter(node: u32) -> Voter {
-    Voter {
-        node: NodeId(node),
-        directory: DirectoryId::from_u128(u128::from(node)),
-        listener: "CONTROLLER".parse().unwrap(),
-        host: format!("node-{node}").parse().unwrap(),
-        port: 9093,
-    }
-}
-
-pub fn voters(nodes: &[u32]) -> Vec<Voter> {
-    nodes.iter().copied().map(voter).collect()
-}
-
-/// Enables Kafka with node 1 as voter 9001.
-pub fn enable() -> Command {
-    Command::EnableKafka(EnableKafka {
-        id_base: 9000,
-        voters: voters(&[1]),
-    })
-}
-
-pub fn feature(name: &str, min: i16, max: i16) -> BrokerFeature {
-    let name = name.to_owned();
-    BrokerFeature { name, min, max }
-}
-
-/// Returns the registration of a Kafka 4.0 broker with one log directory.
-pub fn kafka_broker(id: u32) -> RegisterBroker {
-    let kafka = Registration {
-        features: vec![
-            feature("metadata.version", 7, 25),
-            feature("eligible.leader.replicas.version", 0, 1),
-            feature("group.version", 0, 1),
-            feature("kraft.version", 0, 1),
-            feature("transaction.version", 0, 2),
-        ],
-        directories: vec![DirectoryId::from_u128(1000 + u128::from(id))],
-        cordoned: Vec::new(),
-    };
-    RegisterBroker {
-        kafka: Some(Box::new(kafka)),
-        ..registration(id)
-    }
-}
-
-/// Creates a cluster that serves Kafka, with Kafka brokers 1 to `count` unfenced.
-pub fn serving(count: u32) -> Cluster {
-    serving_at(FeatureLevel::MAX, count)
-}
-
-pub fn serving_at(level: FeatureLevel, count: u32) -> Cluster {
-    let mut cluster = Cluster::at_level(level);
-    cluster.expect(enable());
-    for id in 1..=count {
-        cluster.expect(Command::RegisterBroker(kafka_broker(id)));
-        cluster.unfence(id);
-    }
-    cluster
-}
-
-/// Creates a cluster that lost power while a topic's only partition grew from broker 1 to brokers 1
-/// to 3. Broker 2 had caught up. All brokers have registered again, and no logs are compared yet.
-pub fn uncompared_move(level: FeatureLevel, name: &str, topic_id: TopicId) -> Cluster {
-    let mut cluster = serving_at(level, 3);
-    let enabled = true;
-    cluster.expect(Command::SetLogComparison(SetLogComparison { enabled }));
-    cluster.expect(Command::CreateTopic(CreateTopic {
-        topic_id,
-        layout: TopicLayout::Assigned(vec![brokers(&[1])]),
-        ..create_topic(name, 1, 1)
-    }));
-    cluster.expect(reassign(name, 0, &[1, 2, 3]));
-    cluster.set_isr(name, 0, &[1, 2]);
-    cluster.expect(Command::FenceBrokers(cluster.sessions(&[1, 2, 3])));
-    for id in 1..=3 {
-        cluster.expect(Command::RegisterBroker(RegisterBroker {
-            incarnation: Some(BrokerIncarnation(Uuid::from_u64_pair(1, id.into()))),
-            ..kafka_broker(id)
-        }));
-    }
-    cluster
 }

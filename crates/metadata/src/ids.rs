@@ -141,7 +141,7 @@ impl FeatureLevel {
     pub const INHERITED_RETENTION: Self = Self(8);
     /// The level that stores the event history.
     pub const EVENTS: Self = Self(9);
-    /// The level at which a changed reassignment keeps the replicas whose logs await a comparison.
+    /// The level at which a changed reassignment of an offline partition keeps every replica.
     pub const UNCOMPARED_REPLICAS: Self = Self(9);
 }
 

@@ -6,8 +6,8 @@ use dmq_ids::Rng;
 use dmq_metadata::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
 use dmq_metadata::events::EventKind;
 use dmq_metadata::fixtures::{
-    Cluster, assigned, brokers, by_name, kafka_broker, reassign, reassignment, serving_at, set,
-    uncompared_move,
+    Cluster, assigned, brokers, by_name, kafka_broker, offline_move, reassign, reassignment,
+    serving_at, set,
 };
 use dmq_metadata::longest_log::LogEnd;
 use dmq_metadata::{
@@ -129,6 +129,18 @@ impl Scene {
         }));
         self.logs[id as usize - 1] = Some(end(0, 0));
         self.cluster.unfence(id);
+    }
+
+    /// The partition grows from broker 1 to all three. Only broker 2 has caught up, and a power cut
+    /// will leave it with the longest log.
+    fn growing() -> Self {
+        let mut scene = Self::new();
+        scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
+        scene.run(reassign("t", 0, &[1]));
+        scene.run(reassign("t", 0, &[1, 2, 3]));
+        scene.cluster.set_isr("t", 0, &[1, 2]);
+        scene.logs = [Some(end(0, 5)), Some(end(0, 8)), None];
+        scene
     }
 
     /// Both followers die, and by second 2 the leader has reported a log that ends at `offset`.
@@ -469,12 +481,7 @@ fn single_replica_needs_no_comparison() {
 #[test]
 fn changed_move_keeps_the_added_replicas_until_their_logs_are_compared() {
     for (target, last) in [(&[][..], &[1][..]), (&[1], &[1]), (&[1, 3], &[1, 3])] {
-        let mut scene = Scene::new();
-        scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
-        scene.run(reassign("t", 0, &[1]));
-        scene.run(reassign("t", 0, &[1, 2, 3]));
-        scene.cluster.set_isr("t", 0, &[1, 2]);
-        scene.logs = [Some(end(0, 5)), Some(end(0, 8)), None];
+        let mut scene = Scene::growing();
         scene.crash(&[1, 2]);
         scene.run(reassign("t", 0, target));
         let leaders = [scene.tick(0), scene.tick(TIMEOUT)];
@@ -489,9 +496,46 @@ fn changed_move_keeps_the_added_replicas_until_their_logs_are_compared() {
 }
 
 #[test]
-fn job_cannot_revert_a_move_at_level_8_until_its_logs_are_compared() {
+fn move_can_be_cancelled_at_any_point_of_an_outage() {
+    for order in [
+        [1, 2, 3],
+        [2, 1, 3],
+        [2, 3, 1],
+        [3, 2, 1],
+        [1, 3, 2],
+        [3, 1, 2],
+    ] {
+        for returned in 0..order.len() {
+            let mut scene = Scene::growing();
+            scene.cut_power();
+            for (position, id) in order.into_iter().enumerate() {
+                if position == returned {
+                    scene.run(reassign("t", 0, &[]));
+                }
+                scene.register(id);
+                scene.cluster.unfence(id);
+            }
+            scene.logs[2] = Some(end(0, 0));
+            assert_eq!(scene.tick(0), Some(2), "{returned} of {order:?}");
+        }
+    }
+}
+
+#[test]
+fn cancelled_move_ends_when_its_eligible_replica_returns() {
+    let mut scene = Scene::growing();
+    scene.cut_power();
+    scene.register(2);
+    scene.run(reassign("t", 0, &[]));
+    scene.cluster.unfence(1);
+    let row = scene.cluster.partition("t", 0);
+    assert_eq!((&row.replicas, &row.reassignment), (&brokers(&[1]), &None));
+}
+
+#[test]
+fn preview_rejects_the_cancel_of_an_offline_move_at_level_8() {
     for (level, can_revert) in [(8, false), (9, true)] {
-        let cluster = uncompared_move(FeatureLevel(level), "t", TopicId(Uuid::from_u128(100)));
+        let cluster = offline_move(FeatureLevel(level), "t", TopicId(Uuid::from_u128(100)));
         let preview = reassignment("t", 0, &[]).preview(&cluster.image, &cluster.partition("t", 0));
         assert_eq!(preview.is_ok(), can_revert, "level {level}");
     }

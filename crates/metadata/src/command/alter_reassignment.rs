@@ -67,7 +67,7 @@ impl AlterReassignment {
         Ok(completed(image, &row).unwrap_or(row))
     }
 
-    /// Checks that the request drops no log that awaits a comparison. Call it before proposing,
+    /// Checks that the request drops no log that an election may need. Call it before proposing,
     /// because below level 9 `apply` must drop such a log, as the released versions do.
     ///
     /// # Errors
@@ -75,7 +75,7 @@ impl AlterReassignment {
     pub fn check_for(&self, image: &Image) -> Result<(), Rejection> {
         if let Some(topic) = image.topic(&self.topic)
             && let Some(old) = image.partition(topic.id, self.partition_id)
-            && awaits_comparison(image, old)
+            && may_need_comparison(image, old)
             && let Ok(row) = self.started(image, old)
             && let Some(dropped) = old.replicas.iter().find(|id| !row.is_replica(**id))
         {
@@ -143,8 +143,8 @@ impl AlterReassignment {
 /// Returns the partition with the reassignment in progress. Merely reordering the replicas takes
 /// effect immediately.
 fn moving(image: &Image, old: &Partition, original: &[BrokerId], target: &[BrokerId]) -> Partition {
-    let keeps_all =
-        image.feature_level() >= FeatureLevel::UNCOMPARED_REPLICAS && awaits_comparison(image, old);
+    let keeps_all = image.feature_level() >= FeatureLevel::UNCOMPARED_REPLICAS
+        && may_need_comparison(image, old);
     // A replica added for an earlier target may be one of the few complete copies, so keep it until
     // the reassignment completes.
     let is_needed = |id: &&BrokerId| {
@@ -168,9 +168,10 @@ fn moving(image: &Image, old: &Partition, original: &[BrokerId], target: &[Broke
     }
 }
 
-/// Until the logs have been compared, any replica may have the longest one.
-fn awaits_comparison(image: &Image, partition: &Partition) -> bool {
-    !partition.has_clean_replica() && longest_log::applies(image, partition)
+/// Whether the election of an offline partition may depend on the log of any replica. An eligible
+/// replica does not rule that out, because its crash shows only when it registers again.
+fn may_need_comparison(image: &Image, partition: &Partition) -> bool {
+    partition.leader.is_none() && longest_log::applies(image, partition)
 }
 
 /// Updates the topic's replication factor, which follows partition 0 as in Kafka.

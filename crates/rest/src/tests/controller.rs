@@ -163,7 +163,7 @@ async fn reassignment_is_listed_until_completed_or_cancelled() {
 #[tokio::test]
 async fn level_8_rejects_a_reassignment_that_would_drop_an_uncompared_replica() {
     let (server, id) = (TestServer::new(), TopicId(Uuid::from_u128(100)));
-    let cluster = fixtures::uncompared_move(FeatureLevel(8), "orders", id);
+    let cluster = fixtures::offline_move(FeatureLevel(8), "orders", id);
     server.member.reset_to(cluster.image);
     let cancel = json!({ "topicName": "orders", "partitionId": 0 });
     let change = json!({ "topicName": "orders", "partitionId": 0, "replicas": [1, 3] });

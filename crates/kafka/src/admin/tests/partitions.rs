@@ -75,7 +75,7 @@ fn changed_reassignment_never_drops_an_uncompared_replica() {
         (9, Some(&[1, 3]), None),
     ] {
         let (mut cluster, id) = (Cluster::new(), TopicId(Uuid::from_u128(100)));
-        cluster.image = fixtures::uncompared_move(FeatureLevel(level), "a", id).image;
+        cluster.image = fixtures::offline_move(FeatureLevel(level), "a", id).image;
         let outcome = cluster.reassign(target, true);
         assert_eq!(outcome, expected, "level {level}, {target:?}");
         assert_eq!(cluster.partition("a", 0).replicas.len(), 3);
