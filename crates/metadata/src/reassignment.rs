@@ -5,6 +5,7 @@ use std::fmt;
 use crate::directories;
 use crate::ids::{BrokerId, FeatureLevel};
 use crate::image::Image;
+use crate::longest_log;
 use crate::partition::{LeaderRecovery, Partition, without};
 
 /// Returns the partition with the given replicas, dropping all others from the ISR. If the leader
@@ -79,7 +80,8 @@ pub fn waits(image: &Image, partition: &Partition) -> Vec<Wait> {
     };
     let wait = |reason, broker_id| Wait { reason, broker_id };
     let Some(leader) = partition.leader else {
-        let candidates: [Vec<BrokerId>; 3] = [
+        let candidates: [Vec<BrokerId>; 4] = [
+            longest_log::awaited(image, partition),
             [partition.isr.as_slice(), partition.eligible_replicas()].concat(),
             partition.last_known_leader().into_iter().collect(),
             without(&partition.replicas, &reassignment.adding()),

@@ -10,6 +10,7 @@ use dmq_metadata::fixtures::{
     serving_at, set,
 };
 use dmq_metadata::longest_log::LogEnd;
+use dmq_metadata::reassignment::waits;
 use dmq_metadata::{
     AssignDirectories, Batch, BrokerId, BrokerIncarnation, Command, DirectoryAssignment,
     DirectoryId, Election, Envelope, FeatureLevel, LeaderEpoch, LogTime, MIN_INSYNC_REPLICAS,
@@ -530,6 +531,15 @@ fn cancelled_move_ends_when_its_eligible_replica_returns() {
     scene.cluster.unfence(1);
     let row = scene.cluster.partition("t", 0);
     assert_eq!((&row.replicas, &row.reassignment), (&brokers(&[1]), &None));
+}
+
+#[test]
+fn offline_move_waits_for_the_replicas_that_are_absent() {
+    let mut scene = Scene::growing();
+    scene.crash(&[1, 2]);
+    let waits = waits(&scene.cluster.image, &scene.cluster.partition("t", 0));
+    let awaited: Vec<_> = waits.iter().map(|it| it.broker_id).collect();
+    assert_eq!(awaited, brokers(&[3]));
 }
 
 #[test]
