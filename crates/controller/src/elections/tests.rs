@@ -497,7 +497,7 @@ fn changed_move_keeps_the_added_replicas_until_their_logs_are_compared() {
 }
 
 #[test]
-fn move_can_be_cancelled_at_any_point_of_an_outage() {
+fn offline_move_can_be_cancelled_whichever_brokers_have_returned() {
     for order in [
         [1, 2, 3],
         [2, 1, 3],
