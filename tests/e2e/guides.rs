@@ -132,6 +132,7 @@ const REPLACE: Steps = &[
 ];
 
 const RECOVER: Steps = &[
+    ("members", Prints("Running")),
     ("diagnose", Custom(lose_majority)),
     ("request", Run),
     ("wait", Voters(3)),
