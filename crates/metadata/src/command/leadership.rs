@@ -20,6 +20,26 @@ impl Command {
         }
     }
 
+    /// Whether the command may cancel a reassignment, in either branch of a transaction.
+    pub fn may_cancel_reassignment(&self) -> bool {
+        matches!(self, Self::AlterReassignment(it) if it.target.is_empty())
+            || self.has_operation(
+                |it| matches!(it, Operation::AlterReassignment(it) if it.target.is_empty()),
+            )
+    }
+
+    /// Whether a batch, or either branch of a transaction, has a matching operation.
+    pub(crate) fn has_operation(&self, matches: impl Fn(&Operation) -> bool) -> bool {
+        let transaction = match self {
+            Self::Batch(batch) => return batch.operations.iter().any(matches),
+            Self::Transaction(transaction) => transaction,
+            Self::EditMoveJob(write) => &write.transaction,
+            _ => return false,
+        };
+        let mut operations = transaction.then.iter().chain(&transaction.otherwise);
+        operations.any(matches)
+    }
+
     /// Whether the command may change the leader, ISR or replicas of an existing partition, after
     /// which replicas truncate their logs to match the leader.
     pub fn may_move_leadership(&self) -> bool {

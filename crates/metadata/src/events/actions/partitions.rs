@@ -32,7 +32,7 @@ impl Collector<'_> {
     pub(super) fn collect_partitions(&mut self) {
         let (before, command) = (self.before, &self.envelope.command);
         let unclean = elections::unclean(before, command, self.rows);
-        let is_election = has_operation(command, |it| matches!(it, Operation::UpdateLeader(_)))
+        let is_election = command.has_operation(|it| matches!(it, Operation::UpdateLeader(_)))
             || matches!(command, Command::UpdateLeader(_));
         // A fence can change a million partitions, so it looks up none unless it has to.
         if unclean.is_empty() && !is_election && !self.may_change_replicas() {
@@ -81,7 +81,7 @@ impl Collector<'_> {
     fn may_change_replicas(&self) -> bool {
         let command = &self.envelope.command;
         self.before.counts().moving_partitions > 0
-            || has_operation(command, |it| matches!(it, Operation::AlterReassignment(_)))
+            || command.has_operation(|it| matches!(it, Operation::AlterReassignment(_)))
             || matches!(
                 command,
                 Command::AlterReassignment(_) | Command::AdoptReplicas(_)
@@ -128,17 +128,6 @@ impl Collector<'_> {
         }
         self.actions.push(all);
     }
-}
-
-fn has_operation(command: &Command, matches: impl Fn(&Operation) -> bool) -> bool {
-    let transaction = match command {
-        Command::Batch(batch) => return batch.operations.iter().any(matches),
-        Command::Transaction(transaction) => transaction,
-        Command::EditMoveJob(write) => &write.transaction,
-        _ => return false,
-    };
-    let mut operations = transaction.then.iter().chain(&transaction.otherwise);
-    operations.any(matches)
 }
 
 fn replica_change(command: &Command, old: &Partition, new: &Partition) -> Option<EventKind> {
