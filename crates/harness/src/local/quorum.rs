@@ -230,7 +230,12 @@ impl Quorum {
         let waited = wait_until(&format!("nodes {ids:?} have the same index"), async || {
             let mut hashes = Vec::new();
             for &id in &ids {
-                hashes.push(self.rest(id)?.get("/state-hash").await?.success()?);
+                let response = self.rest(id)?.get("/state-hash").await?;
+                // A restarted node can know the controller before it has replayed its log.
+                if response.json["code"] == "NOT_READY" {
+                    return Ok(None);
+                }
+                hashes.push(response.success()?);
             }
             Ok(comparable(&hashes))
         })
