@@ -13,10 +13,8 @@ mod retries;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use dmq_metadata::longest_log::LogEnd;
-use dmq_metadata::{
-    BrokerId, Command, FeatureLevel, Image, PartitionKey, SetLogComparison, Term, TopicId,
-};
+use dmq_metadata::longest_log::{LogEnd, Question};
+use dmq_metadata::{BrokerId, Command, FeatureLevel, Image, SetLogComparison, Term, TopicId};
 
 use self::elector::Elector;
 pub use self::elector::SHORT_WAIT;
@@ -54,7 +52,7 @@ pub enum Probe {
 /// The responses to a round's questions.
 #[derive(Debug, Default)]
 pub struct Found {
-    pub ends: Vec<(BrokerId, PartitionKey, LogEnd)>,
+    pub ends: Vec<(BrokerId, Question, LogEnd)>,
     pub denied: BTreeSet<TopicId>,
     /// The brokers for which a request failed or was denied.
     pub failed: BTreeSet<BrokerId>,
@@ -121,8 +119,8 @@ impl Elections {
         found: Found,
         latest: LocalState<'_>,
     ) -> Vec<Command> {
-        for &(broker, key, end) in &found.ends {
-            self.elector.record(asked.image, broker, key, end);
+        for &(broker, question, end) in &found.ends {
+            self.elector.record(asked.image, broker, question, end);
         }
         let Some(electing) = &mut self.electing else {
             return Vec::new();

@@ -7,7 +7,7 @@
 use crate::directories::is_available;
 use crate::ids::{BrokerEpoch, BrokerId, LeaderEpoch};
 use crate::image::Image;
-use crate::partition::Partition;
+use crate::partition::{Partition, PartitionKey};
 use crate::wire::{wire_choice, wire_struct};
 
 /// Where a replica's log ends. A later epoch is greater at any offset, because its leader had every
@@ -17,6 +17,20 @@ pub struct LogEnd {
     /// The epoch of the last record, or `None` if the log has no records.
     pub epoch: Option<LeaderEpoch>,
     pub offset: u64,
+}
+
+/// Asks a broker where its log of a partition ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Question {
+    pub key: PartitionKey,
+    /// Leaves out the records of later epochs. The log must have some.
+    pub up_to: Option<LeaderEpoch>,
+}
+
+impl From<PartitionKey> for Question {
+    fn from(key: PartitionKey) -> Self {
+        Self { key, up_to: None }
+    }
 }
 
 /// Which logs a choice is based on.

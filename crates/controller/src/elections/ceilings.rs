@@ -60,7 +60,7 @@ impl Ceilings {
                     && !absence.ends.contains_key(&row.key())
                     && applies(image, row)
                 {
-                    questions.entry(leader).or_default().push(row.key());
+                    questions.entry(leader).or_default().push(row.key().into());
                 }
             }
         }

@@ -5,7 +5,7 @@ use std::mem;
 use std::time::Duration;
 
 use dmq_metadata::longest_log::{
-    Coverage, LogChoice, LogEnd, applies, candidates, epochs, has_fallback,
+    Coverage, LogChoice, LogEnd, Question, applies, candidates, epochs, has_fallback,
 };
 use dmq_metadata::{
     BrokerId, Election, Image, LeaderEpoch, Operation, Partition, PartitionKey, TopicId, balance,
@@ -123,12 +123,12 @@ impl Elector {
         &mut self,
         image: &Image,
         broker: BrokerId,
-        key: PartitionKey,
+        question: Question,
         end: LogEnd,
     ) {
-        match image.partition(key.0, key.1) {
+        match image.partition(question.key.0, question.key.1) {
             Some(row) if row.leader == Some(broker) => self.ceilings.record(row, end),
-            _ => self.ends.record(image, broker, key, end),
+            _ => self.ends.record(image, broker, question, end),
         }
     }
 

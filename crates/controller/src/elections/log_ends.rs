@@ -3,35 +3,35 @@
 use std::collections::BTreeMap;
 
 use dmq_metadata::longest_log::{
-    Coverage, Epochs, LogChoice, LogEnd, candidates, epochs, returned_leader,
+    Coverage, Epochs, LogChoice, LogEnd, Question, candidates, epochs, returned_leader,
 };
 use dmq_metadata::{BrokerId, Image, Partition, PartitionKey, minimum_isr};
 
 /// The log ends that brokers have reported.
 #[derive(Debug, Default)]
-pub struct LogEnds(BTreeMap<(PartitionKey, BrokerId), (Epochs, LogEnd)>);
+pub struct LogEnds(BTreeMap<(Question, BrokerId), (Epochs, LogEnd)>);
 
-/// The partitions to ask each broker about.
-pub type Questions = BTreeMap<BrokerId, Vec<PartitionKey>>;
+/// What to ask each broker. A broker gets at most one question per partition.
+pub type Questions = BTreeMap<BrokerId, Vec<Question>>;
 
 impl LogEnds {
     /// Stores a response. `image` is the state from which the request was built.
-    pub fn record(&mut self, image: &Image, broker: BrokerId, key: PartitionKey, end: LogEnd) {
-        let partition = image.partition(key.0, key.1);
+    pub fn record(&mut self, image: &Image, broker: BrokerId, question: Question, end: LogEnd) {
+        let partition = image.partition(question.key.0, question.key.1);
         if let Some(epochs) = partition.and_then(|it| epochs(image, it, broker)) {
-            self.0.insert((key, broker), (epochs, end));
+            self.0.insert((question, broker), (epochs, end));
         }
     }
 
     /// Returns the log end of an available replica, unless it may have changed.
     pub fn get(&self, image: &Image, partition: &Partition, broker: BrokerId) -> Option<LogEnd> {
-        let (asked_at, end) = self.0.get(&(partition.key(), broker))?;
+        let (asked_at, end) = self.0.get(&(partition.key().into(), broker))?;
         (epochs(image, partition, broker) == Some(*asked_at)).then_some(*end)
     }
 
     /// Forgets the partitions that `is_wanted` rejects.
     pub(super) fn retain(&mut self, is_wanted: impl Fn(&PartitionKey) -> bool) {
-        self.0.retain(|(key, _), _| is_wanted(key));
+        self.0.retain(|(question, _), _| is_wanted(&question.key));
     }
 
     /// Returns the candidates whose log ends are not known.
@@ -40,7 +40,10 @@ impl LogEnds {
         for partition in keys.iter().filter_map(|key| image.partition(key.0, key.1)) {
             for broker in candidates(image, partition) {
                 if self.get(image, partition, broker).is_none() {
-                    missing.entry(broker).or_default().push(partition.key());
+                    missing
+                        .entry(broker)
+                        .or_default()
+                        .push(partition.key().into());
                 }
             }
         }

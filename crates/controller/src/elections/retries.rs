@@ -35,7 +35,7 @@ impl ElectionRetries {
                 .is_some_and(|it| it.leader.is_none())
         };
         questions.retain(|id, keys| {
-            let partitions: BTreeSet<_> = keys.iter().copied().filter(is_offline).collect();
+            let partitions: BTreeSet<_> = keys.iter().map(|it| it.key).filter(is_offline).collect();
             let Some(broker) = image.broker(*id).filter(|_| !partitions.is_empty()) else {
                 return true;
             };
@@ -126,7 +126,8 @@ mod tests {
 
         /// Runs a round between two seconds, and returns whether the broker is then unreachable.
         fn run(&mut self, start: u64, end: u64) -> bool {
-            let mut questions = [(BROKER, self.keys.clone())].into();
+            let mut questions =
+                [(BROKER, self.keys.iter().map(|key| (*key).into()).collect())].into();
             self.retries.start(
                 &self.cluster.image,
                 &mut questions,
@@ -162,7 +163,7 @@ mod tests {
         };
         let changes: [fn(&mut Rounds); 4] = [
             |it| it.found.failed.clear(),
-            |it| it.found.ends.push((BROKER, key(0), END)),
+            |it| it.found.ends.push((BROKER, key(0).into(), END)),
             |it| it.keys.push(key(1)),
             |it| {
                 it.cluster.fence(BROKER.0);

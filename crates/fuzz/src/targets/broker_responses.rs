@@ -86,7 +86,7 @@ fn inquire(mut rest: &[u8]) -> Result<Inquiry, ClientError> {
         directories: Directories::default(),
     };
     let mut inquiry = Inquiry::default();
-    inquiry.add("a", &partition);
+    inquiry.add("a", &partition, None);
     while inquiry.request()?.is_some() {
         let (length, tail) = rest.split_first().ok_or(ClientError::Malformed)?;
         let (response, tail) = tail.split_at(tail.len().min((*length).into()));

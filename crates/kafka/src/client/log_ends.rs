@@ -12,7 +12,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dmq_metadata::longest_log::LogEnd;
+use dmq_metadata::longest_log::{LogEnd, Question};
 use dmq_metadata::{LeaderEpoch, Partition, PartitionKey, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -45,7 +45,7 @@ const FETCHED: [Field; 3] = [
 #[derive(Debug, Default)]
 pub struct Inquiry {
     /// Lacks the partitions that the broker has not loaded at the current leader epoch, or denied.
-    pub ends: Vec<(PartitionKey, LogEnd)>,
+    pub ends: Vec<(Question, LogEnd)>,
     /// The topics for which the broker denied a request.
     pub denied: BTreeSet<TopicId>,
     open: BTreeMap<String, BTreeMap<i32, Search>>,
@@ -57,7 +57,7 @@ pub struct Inquiry {
 
 #[derive(Debug)]
 struct Search {
-    key: PartitionKey,
+    question: Question,
     /// The broker must have this one, which proves that it has stopped appending and truncating.
     leader_epoch: i32,
     has_leader: bool,
@@ -82,7 +82,7 @@ impl Inquiry {
         };
         for (topic, key, leader_epoch) in partitions {
             let search = Search {
-                key,
+                question: key.into(),
                 leader_epoch: leader_epoch.0.cast_signed(),
                 has_leader: false,
                 offset: 0,
@@ -97,10 +97,11 @@ impl Inquiry {
 
     /// Adds a partition before the first request. One that has a leader can have records of the
     /// current epoch. It gets a `Fetch` even if it is empty, so that it tests the rights.
-    pub fn add(&mut self, topic: &str, partition: &Partition) {
+    pub fn add(&mut self, topic: &str, partition: &Partition, up_to: Option<LeaderEpoch>) {
+        let key = partition.key();
         let has_leader = partition.leader.is_some();
         let search = Search {
-            key: partition.key(),
+            question: Question { key, up_to },
             leader_epoch: partition.leader_epoch.0.cast_signed(),
             has_leader,
             offset: 0,
@@ -148,7 +149,7 @@ impl Inquiry {
                     search.read_offset(error, &mut reader)?
                 };
                 if error == Some(ResponseError::TopicAuthorizationFailed) {
-                    self.denied.insert(search.key.0);
+                    self.denied.insert(search.question.key.0);
                 } else if has_advanced {
                     self.continue_with(topic, search);
                 }
@@ -168,12 +169,12 @@ impl Inquiry {
             self.keep(topic, search);
         } else {
             let (epoch, offset) = (search.floor.map(LeaderEpoch), search.offset);
-            self.ends.push((search.key, LogEnd { epoch, offset }));
+            self.ends.push((search.question, LogEnd { epoch, offset }));
         }
     }
 
     fn keep(&mut self, topic: &str, search: Search) {
-        let (_, id) = search.key;
+        let (_, id) = search.question.key;
         let searches = self.open.entry(topic.to_owned()).or_default();
         searches.insert(id.0.cast_signed(), search);
     }
@@ -240,9 +241,10 @@ fn topics(response: &[u8], is_fetch: bool) -> Result<Reader<'_>, ClientError> {
 impl Search {
     /// The next fetch finds out whether this epoch or a later one has records.
     fn guess(&self) -> u32 {
-        match self.floor {
-            Some(floor) => floor.midpoint(self.ceiling),
-            None => self.ceiling.saturating_sub(self.step),
+        match (self.question.up_to, self.floor) {
+            (Some(epoch), _) => epoch.next().0,
+            (None, Some(floor)) => floor.midpoint(self.ceiling),
+            (None, None) => self.ceiling.saturating_sub(self.step),
         }
     }
 
@@ -279,17 +281,21 @@ impl Search {
         for _ in 0..reader.varint()? {
             let (tag, size) = (reader.varint()?, reader.varint()?);
             if tag == DIVERGING_EPOCH_TAG {
-                let _epoch: [u8; 4] = reader.array()?;
-                previous_end = Some(i64::from_be_bytes(reader.array()?));
+                let epoch = i32::from_be_bytes(reader.array()?);
+                previous_end = Some((epoch, i64::from_be_bytes(reader.array()?)));
                 reader.skip(&TAGS)?;
             } else {
                 reader.skip(&Field::Fixed(size))?;
             }
         }
+        if self.question.up_to.is_some() {
+            let end = previous_end.filter(|_| error.is_none());
+            return Ok(end.and_then(|end| self.conclude(end)).is_some());
+        }
         let (guess, log_end) = (self.guess(), self.offset.cast_signed());
         let has_records = match (error, previous_end) {
             // Epoch 0 has no predecessor to ask about.
-            (None, Some(end)) => log_start < log_end && (guess == 0 || end < log_end),
+            (None, Some((_, end))) => log_start < log_end && (guess == 0 || end < log_end),
             (Some(ResponseError::OffsetOutOfRange), _) => false,
             _ => return Ok(false),
         };
@@ -300,5 +306,13 @@ impl Search {
             self.step = self.step.saturating_mul(2);
         }
         Ok(true)
+    }
+
+    /// Ends the search with the last epoch that the question covers, and the end of that epoch.
+    fn conclude(&mut self, (epoch, end): (i32, i64)) -> Option<()> {
+        self.offset = u64::try_from(end).ok()?;
+        self.floor = Some(u32::try_from(epoch).ok()?);
+        self.ceiling = 0;
+        Some(())
     }
 }

@@ -9,7 +9,8 @@ use dmq_kafka::client::advice::grant_on_topics;
 use dmq_kafka::client::discovery;
 use dmq_kafka::client::log_ends::Inquiry;
 use dmq_metadata::kafka::AclOperation;
-use dmq_metadata::{Broker, BrokerEpoch, BrokerId, ClusterId, Image, PartitionKey, TopicId};
+use dmq_metadata::longest_log::Question;
+use dmq_metadata::{Broker, BrokerEpoch, BrokerId, ClusterId, Image, TopicId};
 use futures::future::join_all;
 
 use super::client::Client;
@@ -85,7 +86,7 @@ impl LogEndClient {
         &self,
         image: &Image,
         broker: &Broker,
-        keys: Vec<PartitionKey>,
+        keys: Vec<Question>,
         wait: Duration,
     ) -> Found {
         let mut inquiries = Vec::new();
@@ -137,11 +138,12 @@ impl LogEndClient {
     }
 }
 
-fn inquiry(image: &Image, keys: &[PartitionKey]) -> Inquiry {
+fn inquiry(image: &Image, questions: &[Question]) -> Inquiry {
     let mut inquiry = Inquiry::default();
-    for &(topic, id) in keys {
+    for question in questions {
+        let (topic, id) = question.key;
         if let Some((topic, partition)) = image.topic_by_id(topic).zip(image.partition(topic, id)) {
-            inquiry.add(topic.name.as_str(), partition);
+            inquiry.add(topic.name.as_str(), partition, question.up_to);
         }
     }
     inquiry

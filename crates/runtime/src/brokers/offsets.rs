@@ -144,7 +144,11 @@ impl Responses {
 
     fn record(&mut self, question: &Question, inquiry: Inquiry, retry_after: Duration) {
         let (broker, mark, at) = (question.broker, question.mark, uptime());
-        let ends: BTreeMap<PartitionKey, LogEnd> = inquiry.ends.into_iter().collect();
+        let ends = inquiry
+            .ends
+            .into_iter()
+            .map(|(asked, end)| (asked.key, end));
+        let ends: BTreeMap<PartitionKey, LogEnd> = ends.collect();
         for (topic, _) in ends.keys() {
             self.denied.remove(topic);
         }

@@ -92,7 +92,7 @@ async fn probe(handle: &Handle, client: &LogEndClient) {
     if Tenure::current(handle).is_some() && client.has_listener(&view.image) {
         questions.extend(view.image.brokers().filter_map(|broker| {
             let key = view.image.first_partition_on(broker.id)?;
-            (broker.is_active() && broker.kafka.is_some()).then(|| (broker.id, vec![key]))
+            (broker.is_active() && broker.kafka.is_some()).then(|| (broker.id, vec![key.into()]))
         }));
     }
     client.forget_others(&questions);
@@ -150,8 +150,8 @@ pub async fn log_ends(
     let (started, mut questions) = (Instant::now(), ends.missing(image, keys));
     loop {
         let left = SHORT_WAIT.saturating_sub(started.elapsed());
-        for (broker, key, end) in client.ask(image, questions, left).await.ends {
-            ends.record(image, broker, key, end);
+        for (broker, question, end) in client.ask(image, questions, left).await.ends {
+            ends.record(image, broker, question, end);
         }
         questions = ends.missing(image, keys);
         if questions.is_empty() || started.elapsed() + BACKOFF * 2 > SHORT_WAIT {

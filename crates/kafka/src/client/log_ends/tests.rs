@@ -17,7 +17,13 @@ fn inquiry(leader_epoch: u32) -> Inquiry {
 }
 
 fn inquiry_under(leader: Option<u32>, leader_epoch: u32) -> Inquiry {
-    let partition = Partition {
+    let mut inquiry = Inquiry::default();
+    inquiry.add("t", &row(leader, leader_epoch), None);
+    inquiry
+}
+
+fn row(leader: Option<u32>, leader_epoch: u32) -> Partition {
+    Partition {
         topic_id: TopicId::default(),
         partition_id: PartitionId(0),
         replicas: Vec::new(),
@@ -29,10 +35,7 @@ fn inquiry_under(leader: Option<u32>, leader_epoch: u32) -> Inquiry {
         reassignment: None,
         eligible: None,
         directories: Directories::default(),
-    };
-    let mut inquiry = Inquiry::default();
-    inquiry.add("t", &partition);
-    inquiry
+    }
 }
 
 fn listed(offset: i64, error: i16) -> Vec<u8> {
@@ -44,13 +47,13 @@ fn listed(offset: i64, error: i16) -> Vec<u8> {
     response::<ListOffsetsRequest>(&all, LIST_OFFSETS_VERSION)
 }
 
-/// `outcome` has the log's start, and the end of the requested epoch.
+/// `outcome` has the log's start, and the end of the requested epoch, which it reports as epoch 2.
 fn fetched(outcome: Result<(i64, i64), ResponseError>) -> Vec<u8> {
     let partition = PartitionData::default();
     let partition = match outcome {
         Ok((start, end)) => partition
             .with_log_start_offset(start)
-            .with_diverging_epoch(EpochEndOffset::default().with_end_offset(end)),
+            .with_diverging_epoch(EpochEndOffset::default().with_epoch(2).with_end_offset(end)),
         Err(error) => partition.with_error_code(error.code()),
     };
     let topic = FetchableTopicResponse::default()
@@ -204,5 +207,28 @@ fn partition_with_a_leader_gets_a_fetch_and_a_result() {
         inquiry.receive(&fetched(Ok((0, 0)))).unwrap();
         let offset = offset.cast_unsigned();
         assert_eq!(inquiry.ends[0].1, LogEnd { epoch, offset });
+    }
+}
+
+#[test]
+fn question_up_to_an_epoch_takes_one_fetch() {
+    let found = LogEnd {
+        epoch: Some(LeaderEpoch(2)),
+        offset: 4,
+    };
+    for (outcome, expected) in [
+        (Ok((0, 4)), Some(found)),
+        (Err(ResponseError::OffsetOutOfRange), None),
+    ] {
+        let mut inquiry = Inquiry::default();
+        inquiry.add("t", &row(None, 9), Some(LeaderEpoch(3)));
+        inquiry.receive(&listed(7, 0)).unwrap();
+        assert_eq!(
+            inquiry.fetch().topics[0].partitions[0].last_fetched_epoch,
+            3
+        );
+        inquiry.receive(&fetched(outcome)).unwrap();
+        assert_eq!(inquiry.request(), Ok(None));
+        assert_eq!(inquiry.ends.first().map(|(_, end)| *end), expected);
     }
 }

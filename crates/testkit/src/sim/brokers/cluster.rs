@@ -8,6 +8,7 @@ use dmq_controller::elections::{Found, Questions};
 use dmq_controller::stalls::{Question, Reading};
 use dmq_ids::Rng;
 use dmq_metadata::log_dirs::{Directory, LogDirs, Space};
+use dmq_metadata::longest_log;
 use dmq_metadata::{
     BrokerId, Command, CreateTopic, Image, LeaderEpoch, Partition, PartitionKey, TopicConfigs,
     TopicId, TopicLayout, TopicName,
@@ -179,9 +180,11 @@ impl Cluster {
     pub(in crate::sim) fn log_ends(&self, image: &Image, questions: &Questions) -> Found {
         let mut found = Found::default();
         for (&id, keys) in questions {
-            let end = |key: &PartitionKey| {
+            let end = |question: &longest_log::Question| {
+                let key = question.key;
                 let epoch = image.partition(key.0, key.1)?.leader_epoch;
-                Some((id, *key, self.partitions.get(key)?.log_end(id, epoch)?))
+                let log = self.partitions.get(&key)?.log(id, epoch)?;
+                Some((id, *question, log.log_end(question.up_to)))
             };
             if self.responds(id) {
                 found.ends.extend(keys.iter().filter_map(end));

@@ -12,10 +12,12 @@ impl Log {
         self.0.last().map_or(0, |(_, end)| *end)
     }
 
-    pub(super) fn log_end(&self) -> LogEnd {
+    pub(super) fn log_end(&self, up_to: Option<LeaderEpoch>) -> LogEnd {
+        let is_asked = |(epoch, _): &&(LeaderEpoch, u64)| up_to.is_none_or(|last| *epoch <= last);
+        let last = self.0.iter().rfind(is_asked);
         LogEnd {
-            epoch: self.0.last().map(|(epoch, _)| *epoch),
-            offset: self.end(),
+            epoch: last.map(|(epoch, _)| *epoch),
+            offset: last.map_or(0, |(_, end)| *end),
         }
     }
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use dmq_controller::stalls::Mark;
 use dmq_ids::Rng;
-use dmq_metadata::longest_log::LogEnd;
 use dmq_metadata::throttle::Side;
 use dmq_metadata::{
     BrokerId, Command, Image, IsrMember, LeaderEpoch, LeaderRecovery, Partition, TopicRef,
@@ -291,15 +290,15 @@ impl SimPartition {
     }
 
     /// Returns `None` unless the broker knows the same leader epoch as the controller that asks.
-    pub(super) fn log_end(&self, id: BrokerId, epoch: LeaderEpoch) -> Option<LogEnd> {
+    pub(super) fn log(&self, id: BrokerId, epoch: LeaderEpoch) -> Option<&Log> {
         let replica = self.replicas.get(&id)?;
-        (replica.row.leader_epoch == epoch).then(|| replica.log.log_end())
+        (replica.row.leader_epoch == epoch).then_some(&replica.log)
     }
 
     pub(super) fn offset(&self, id: BrokerId, epoch: LeaderEpoch, mark: Mark) -> Option<u64> {
-        let end = self.log_end(id, epoch)?;
+        let log = self.log(id, epoch)?;
         match mark {
-            Mark::LogEnd => Some(end.offset),
+            Mark::LogEnd => Some(log.end()),
             Mark::HighWatermark => Some(self.replicas[&id].leadership.as_ref()?.high_watermark),
         }
     }
