@@ -21,7 +21,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
 spec:
   podSelector:
@@ -45,7 +45,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
 spec:
   maxUnavailable: 1
@@ -64,7 +64,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -3258,7 +3258,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
 rules:
   # Check whether the StorageClass of a PVC exists and allows expansion.
@@ -3360,7 +3360,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
@@ -3378,7 +3378,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -3398,7 +3398,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -3419,7 +3419,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -3439,7 +3439,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -3459,7 +3459,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
 spec:
   type: ClusterIP
@@ -3483,7 +3483,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq
 spec:
   replicas: 2
@@ -3518,7 +3518,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "ghcr.io/dmq-io/dmq-operator:0.5.0"
+          image: "ghcr.io/dmq-io/dmq-operator:0.6.0"
           imagePullPolicy: IfNotPresent
           args:
             - --image-repository=ghcr.io/dmq-io/dmq-metadata
@@ -3534,7 +3534,7 @@ spec:
           env:
             # An environment variable, because older operator releases would reject an unknown flag.
             - name: DMQ_OPERATOR_IMAGE
-              value: "ghcr.io/dmq-io/dmq-operator:0.5.0"
+              value: "ghcr.io/dmq-io/dmq-operator:0.6.0"
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -3606,5 +3606,5 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: dmq

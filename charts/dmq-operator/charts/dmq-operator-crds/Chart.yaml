@@ -4,8 +4,8 @@ apiVersion: v2
 name: dmq-operator-crds
 description: CRDs for the DMQ operator (DmqMetadataCluster and DmqMetadataBackup)
 type: application
-version: 0.5.0
-appVersion: 0.5.0
+version: 0.6.0
+appVersion: 0.6.0
 kubeVersion: ">=1.29.0-0"
 keywords: [dmq, metadata, crd]
 sources: ["https://github.com/dmq-io/dmq-metadata"]

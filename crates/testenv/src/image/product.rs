@@ -70,13 +70,13 @@ const RECIPES: [Recipe; 7] = [
     NODE,
     // For rollout tests: the same binary with a different image digest.
     Recipe {
-        tag: Some("0.5.1"),
+        tag: Some("0.6.1"),
         ..NODE
     },
     // For failed rollouts. `dmq-pause` exits with code 1 if it is given arguments, which a node
     // always is.
     Recipe {
-        tag: Some("0.5.2-broken"),
+        tag: Some("0.6.2-broken"),
         binary: "dmq-pause",
         ..NODE
     },
