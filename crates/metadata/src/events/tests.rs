@@ -3,17 +3,12 @@
 use dmq_ids::Rng;
 
 use super::*;
-use crate::kafka::tests::set_voters;
-use crate::kafka::{Hold, HoldCause};
-use crate::quarantine::Stage;
 use crate::tests::fixtures::{
-    Cluster, assigned, configure, cordon, create, delete, elect, reassign, serving, set,
-    unclean_topic,
+    Cluster, assigned, configure, create, delete, elect, reassign, serving, set, unclean_topic,
 };
-use crate::tests::security::{acl, alter_acls, alter_scram, credential, set_quota, user};
+use crate::tests::security::{set_quota, user};
 use crate::{
-    Batch, BrokerId, Command, ConfigAction, DirectoryId, Election, FailDirectories, FeatureLevel,
-    Image, Operation, SetLogComparison, SetQuarantine, UpdateKafkaHolds, snapshot,
+    Batch, BrokerId, Command, ConfigAction, Election, FeatureLevel, Image, Operation, snapshot,
 };
 
 const PASSWORD: &str = "listener.name.client.ssl.key.password";
@@ -291,61 +286,6 @@ fn deleted_topic_is_found_by_its_id() {
     })[0];
     let name = cluster.image.history().deleted_topic(id);
     assert_eq!(name.map(crate::TopicName::as_str), Some("a"));
-}
-
-/// Nodes of different releases must derive the same events. If this fails, the change needs a new
-/// feature level. Only the wording of messages may change without one.
-#[test]
-fn level_9_is_frozen() {
-    let cluster = &mut crate::tests::fixtures::serving_at(FeatureLevel::EVENTS, 3);
-    cluster.expect(unclean_topic("a", &[&[1, 2], &[2, 3]]));
-    let directory = DirectoryId::from_u128(1003);
-    let session = cluster.session(3);
-    let holds = vec![Hold {
-        broker: BrokerId(7),
-        directory,
-        offset: 1,
-        cause: HoldCause::Foreign,
-    }];
-    for command in [
-        set("a", "retention.ms", "1"),
-        set("brokers/1", PASSWORD, "x"),
-        set("brokers/1", "leader.replication.throttled.rate", "1000"),
-        elect("a", 0, Election::Designated(BrokerId(2))),
-        reassign("a", 0, &[1, 3]),
-        reassign("a", 0, &[]),
-        cordon(1, true),
-        cordon(1, false),
-        SetQuarantine::manual(BrokerId(1), "why"),
-        SetQuarantine::release(BrokerId(1)),
-        SetQuarantine::automatic(&cluster.broker(1), Some(Stage::Quarantined), "why", 1),
-        alter_acls(&[acl("a", "User:ann")], &[]),
-        alter_scram(&[credential("ann")], &[]),
-        set_quota(user("ann"), "request_percentage", Some("1.5")),
-        set_voters(&[2, 3]),
-        Command::SetLogComparison(SetLogComparison { enabled: true }),
-        Command::FailDirectories(FailDirectories {
-            broker_id: session.broker_id,
-            epoch: session.epoch,
-            directories: vec![directory],
-        }),
-        Command::ShutDownBroker(cluster.session(2)),
-        Command::FenceBroker(cluster.session(2)),
-        delete("a"),
-        Command::UpdateKafkaHolds(UpdateKafkaHolds {
-            holds,
-            checked: Vec::new(),
-            served: Vec::new(),
-        }),
-    ] {
-        let name = command.name();
-        assert!(!run_as(cluster, "ann", command).is_empty(), "{name}");
-    }
-    assert_eq!(
-        cluster.image.state_hash().to_string(),
-        "a5357ffc582d521c82a59ea77c36b357"
-    );
-    assert!(reloaded(&cluster.image) == cluster.image);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! because a quorum at that level can contain members of both versions.
 
 mod level_8;
+mod level_9;
 
 use dmq_ids::Rng;
 

@@ -23,7 +23,7 @@ use crate::{
 /// How many entries there are between two restores.
 const RESTORE_INTERVAL: usize = 500;
 
-fn any_command(cluster: &Cluster, rng: &mut Rng) -> Command {
+pub(super) fn any_command(cluster: &Cluster, rng: &mut Rng) -> Command {
     let mut command = any_level_7_command(cluster, rng);
     match &mut command {
         Command::RegisterBroker(_) => return command,
