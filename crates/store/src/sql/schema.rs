@@ -137,5 +137,25 @@ mod tests {
             )),
             "c88d76d0070d4bde077049f6fa59e8b465ed3b7f2e629e5641b7c47ad82b45a818b5ebcb5aa5db4071f9d8921883deb2"
         );
+        assert_eq!(
+            checksum(include_str!(
+                "../../migrations/sqlite/0003_eligible_replicas.sql"
+            )),
+            "614aa2f8d689fe1357c439c5ad661f21eebdb715282daa17f0484a52c9e8fb3741c1902ba1d16dd8b0f6999e18acf586"
+        );
+        assert_eq!(
+            checksum(include_str!(
+                "../../migrations/postgres/0003_eligible_replicas.sql"
+            )),
+            "05e8f97f257a0b15dffddbcae7c234bd9002de644fa593cb64efaf240af867403c79157445d35d4822dcc204510d9c07"
+        );
+        assert_eq!(
+            checksum(include_str!("../../migrations/sqlite/0004_events.sql")),
+            "22d6a79679a2c03f2dd8b31c4a945a47b5af2179205934002c194584bcf7788263dfc08ef5af6415995e5c8a9a61602f"
+        );
+        assert_eq!(
+            checksum(include_str!("../../migrations/postgres/0004_events.sql")),
+            "f469aadb24e1c583e7b6d0f195904ae127c4c8ad31a050e336d5f6d07a2bc9486e0c3db0aeb6f84a9b6130c7c1854177"
+        );
     }
 }
