@@ -348,7 +348,17 @@ const STABLE_FIELDS: [&str; 9] = [
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
 fn release_5_values_render_the_same_names_and_immutable_fields() {
-    let golden = checkout().join("tests/golden/release-5");
+    compare_with_release(5);
+}
+
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
+fn release_6_values_render_the_same_names_and_immutable_fields() {
+    compare_with_release(6);
+}
+
+fn compare_with_release(number: u8) {
+    let golden = checkout().join(format!("tests/golden/release-{number}"));
     let directory = tempfile::tempdir().unwrap();
     let copy = directory.path().join("dmq-kafka");
     let mut cp = Command::new("cp");

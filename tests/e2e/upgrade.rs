@@ -194,12 +194,15 @@ fn upgrade_nodes(quorum: &Quorum, spec: &str) -> anyhow::Result<()> {
     quorum.reapply(spec)?;
     let status = settled_at(quorum, env!("CARGO_PKG_VERSION"))?;
     assert_eq!(replaced(quorum, &before)?, 3, "{status:#}");
-    // A quorum from before the default requests does not get them, even with new pods.
+    // The previous operator gave the quorum its default requests, and the new pods must keep them.
     for pod in quorum.pods()?.values() {
-        assert_eq!(pod["status"]["qosClass"], "BestEffort", "{pod:#}");
+        assert_eq!(pod["status"]["qosClass"], "Burstable", "{pod:#}");
     }
     let shown = Shell::new("")?.out(&format!("kubectl dmq status -n {}", quorum.namespace()))?;
-    assert!(shown.contains("Set spec.pod.resources.requests"), "{shown}");
+    assert!(
+        !shown.contains("Set spec.pod.resources.requests"),
+        "{shown}"
+    );
     until("the feature level is the highest supported one", || {
         let features = quorum.read("meta", "/features")?;
         Ok((features["featureLevel"] == features["supportedMax"]).then_some(()))

@@ -1,5 +1,5 @@
-//! A move job and a quarantine of 0.4.0 continue through an upgrade and a rollback. The brokers are
-//! fakes.
+//! A move job and a quarantine of an earlier release continue through an upgrade and a rollback.
+//! The brokers are fakes.
 
 use std::path::PathBuf;
 
@@ -12,8 +12,19 @@ use serde_json::json;
 #[tokio::test]
 #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
 async fn job_and_quarantine_of_release_5_survive_upgrade_and_rollback() -> anyhow::Result<()> {
-    let old = std::env::var_os("DMQ_RELEASE_5_BIN").map(PathBuf::from);
-    let old = old.context("DMQ_RELEASE_5_BIN is not set")?;
+    upgrade_and_roll_back("DMQ_RELEASE_5_BIN").await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
+async fn job_and_quarantine_of_release_6_survive_upgrade_and_rollback() -> anyhow::Result<()> {
+    upgrade_and_roll_back("DMQ_RELEASE_6_BIN").await
+}
+
+/// `variable` has the path of the release's server.
+async fn upgrade_and_roll_back(variable: &str) -> anyhow::Result<()> {
+    let old = std::env::var_os(variable).map(PathBuf::from);
+    let old = old.with_context(|| format!("{variable} is not set"))?;
     let mut quorum = Quorum::prepare(&QuorumOptions::of(1).with_long_sessions()).await?;
     quorum.node(1)?.set_program(Some(&old));
     quorum.start_all()?;

@@ -55,6 +55,7 @@ tests_of!(release_2, 2);
 tests_of!(release_3, 3);
 tests_of!(release_4, 4);
 tests_of!(release_5, 5);
+tests_of!(release_6, 6);
 
 struct Release {
     number: u8,
@@ -232,8 +233,18 @@ const ON_RELEASE_4: [Case; 2] = [
     ),
 ];
 
-const ON_RELEASE_5: [Case; 6] = [
+const ON_RELEASE_5: [Case; 2] = [
     (0, "quorum members", "0.4.0"),
+    (1, "events", "upgrade its nodes"),
+];
+
+const ON_RELEASE_6: [Case; 3] = [
+    (0, "quorum members", "0.5.0"),
+    (0, "events --topic new", "TOPIC_DELETED"),
+    (0, "events --broker 103", "BROKER_FENCED"),
+];
+
+const FROM_LEVEL_8: [Case; 5] = [
     (0, "rebalance --dry-run", "101"),
     (0, "jobs list", "No jobs found"),
     (1, "check", "offline"),
@@ -268,12 +279,15 @@ async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
     }
     if old.number < 5 {
         BELOW_LEVEL_8.iter().try_for_each(check)?;
+    } else {
+        FROM_LEVEL_8.iter().try_for_each(check)?;
     }
     let specific: &[Case] = match old.number {
         1 | 2 => &BELOW_LEVEL_6,
         3 => &ON_RELEASE_3,
         4 => &ON_RELEASE_4,
-        _ => &ON_RELEASE_5,
+        5 => &ON_RELEASE_5,
+        _ => &ON_RELEASE_6,
     };
     specific.iter().try_for_each(check)?;
     for (flags, expected) in [

@@ -17,8 +17,8 @@ pub struct Release {
 
 impl Release {
     pub const NEWEST: Self = Self {
-        commit: "653c733df272ccefe15cd46d43de4d72a73479c9",
-        version: "0.4.0",
+        commit: "009653bb6dc6092a5448e3a9006156ba297f8abe",
+        version: "0.5.0",
     };
 
     /// Copies `path` of the release from the Git history to the same path in `directory`.

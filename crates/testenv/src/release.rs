@@ -63,10 +63,18 @@ impl Release {
     };
 
     /// Version 0.4.0: feature level 8, the `dmq-kafka` chart.
-    pub const NEWEST: Self = Self {
+    pub const FIFTH: Self = Self {
         number: 5,
         commit: "653c733df272ccefe15cd46d43de4d72a73479c9",
         variable: "DMQ_RELEASE_5_BIN",
+        binaries: &[SERVER, CTL],
+    };
+
+    /// Version 0.5.0: feature level 9, SQL schema 4, the event history.
+    pub const NEWEST: Self = Self {
+        number: 6,
+        commit: "009653bb6dc6092a5448e3a9006156ba297f8abe",
+        variable: "DMQ_RELEASE_6_BIN",
         binaries: &[SERVER, CTL, OPERATOR],
     };
 

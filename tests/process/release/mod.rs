@@ -1,6 +1,7 @@
 //! Access to each release's golden files, and the live responses that are compared with them.
 //! `tests/golden/README.md` describes the files.
 
+mod events;
 mod jobs;
 mod kafka;
 mod moves;
@@ -87,6 +88,11 @@ impl Release {
         self >= Self(5)
     }
 
+    /// Whether it supports feature level 9. Its data then also has [`events`].
+    pub(crate) fn has_level_9(self) -> bool {
+        self >= Self(6)
+    }
+
     /// Adds the settings that the release's quorum had.
     pub(crate) fn configure(self, options: QuorumOptions) -> QuorumOptions {
         // No broker sends heartbeats.
@@ -142,6 +148,9 @@ impl Release {
             responses.insert("jobs".to_owned(), jobs::list(rest).await?.into());
             responses.insert("quarantines".to_owned(), quarantines::list(rest).await?);
         }
+        if self.has_level_9() {
+            responses.insert("events".to_owned(), events::list(rest).await?);
+        }
         responses.insert("repeated".to_owned(), keyed(rest).await?.json);
         Ok(responses.into())
     }
@@ -161,6 +170,25 @@ pub(crate) fn options(release: Release, nodes: u32, database: String) -> QuorumO
         ..QuorumOptions::default()
     };
     release.configure(options)
+}
+
+/// The recorded Kafka brokers have an outside address. They are fenced, so they would not be dialled,
+/// but the controller would add a row to the state that these tests compare.
+fn unconnected(options: QuorumOptions) -> QuorumOptions {
+    options.with("kafka.brokers.connect", "false")
+}
+
+/// Whether `now` contains everything in `before`. Later versions may add fields.
+fn is_subset(before: &Value, now: &Value) -> bool {
+    match (before, now) {
+        (Value::Object(before), Value::Object(now)) => before
+            .iter()
+            .all(|(field, value)| now.get(field).is_some_and(|now| is_subset(value, now))),
+        (Value::Array(before), Value::Array(now)) => {
+            before.len() == now.len() && before.iter().zip(now).all(|(a, b)| is_subset(a, b))
+        }
+        _ => before == now,
+    }
 }
 
 /// Creates a topic with an idempotency key. A retry returns the original response.

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::kafka::ServedMetadata;
 use super::{
-    BROKERS, NODES, Release, SNAPSHOT, jobs, keyed, moves, options, projected, quarantines, record,
-    run,
+    BROKERS, NODES, Release, SNAPSHOT, events, is_subset, jobs, keyed, moves, options, projected,
+    quarantines, record, run, unconnected,
 };
 
 #[tokio::test]
@@ -45,6 +45,12 @@ async fn release_5_data_opens_and_accepts_writes() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn release_6_data_opens_and_accepts_writes() -> anyhow::Result<()> {
+    open_and_write(Release(6)).await
+}
+
+#[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn release_2_backup_restores() -> anyhow::Result<()> {
     restore(Release(2)).await
@@ -68,10 +74,10 @@ async fn release_5_backup_restores() -> anyhow::Result<()> {
     restore(Release(5)).await
 }
 
-/// The recorded Kafka brokers have an outside address. They are fenced, so they would not be dialled,
-/// but the controller would add a row to the state that these tests compare.
-fn unconnected(options: QuorumOptions) -> QuorumOptions {
-    options.with("kafka.brokers.connect", "false")
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn release_6_backup_restores() -> anyhow::Result<()> {
+    restore(Release(6)).await
 }
 
 async fn restore(release: Release) -> anyhow::Result<()> {
@@ -116,6 +122,9 @@ async fn restore(release: Release) -> anyhow::Result<()> {
             "{now}"
         );
     }
+    if release.has_level_9() {
+        events::check_kept(&before["events"], &now["events"])?;
+    }
     assert_eq!(
         keyed(&rest).await?.json["topicId"],
         before["repeated"]["topicId"]
@@ -145,6 +154,9 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     let rest = quorum.rest(controller)?;
     let before = without(&release.recorded_responses()?, &[moves::LEADER_LIST]);
     let now = release.responses(&rest).await?;
+    if release.has_level_9() {
+        events::check_kept(&before["events"], &now["events"])?;
+    }
     ensure!(is_subset(&before, &now), "before: {before}\nnow: {now}");
     if release.serves_kafka() {
         ServedMetadata::by(release)?.check(&mut quorum).await?;
@@ -187,6 +199,9 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
         .success()?;
     let now = release.responses(&rest).await?;
     ensure!(is_subset(&before["repeated"], &now["repeated"]), "{now}");
+    if release.has_level_9() {
+        events::check_kept(&before["events"], &now["events"])?;
+    }
     // Last, so that the moves must also survive the highest feature level and a restart.
     if release.has_level_8() {
         quarantines::release_all(&rest).await?;
@@ -196,19 +211,6 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
         moves::finish(&mut quorum).await?;
     }
     Ok(())
-}
-
-/// Whether `now` contains everything in `before`. Later versions may add fields.
-fn is_subset(before: &Value, now: &Value) -> bool {
-    match (before, now) {
-        (Value::Object(before), Value::Object(now)) => before
-            .iter()
-            .all(|(field, value)| now.get(field).is_some_and(|now| is_subset(value, now))),
-        (Value::Array(before), Value::Array(now)) => {
-            before.len() == now.len() && before.iter().zip(now).all(|(a, b)| is_subset(a, b))
-        }
-        _ => before == now,
-    }
 }
 
 /// Strips the fields with these names, at any depth.

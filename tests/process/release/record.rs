@@ -12,11 +12,15 @@ use serde_json::json;
 
 use super::kafka::{ServedMetadata, cordon_directory, write_level_6};
 use super::moves::Move;
-use super::{NODES, Release, jobs, keyed, options, projected, quarantines, run};
+use super::{NODES, Release, jobs, keyed, options, projected, quarantines, run, unconnected};
 
 pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Result<()> {
     let has_level_5 = release >= Release(2);
-    let options = options(release, 1, server.create_database("written")?);
+    let mut options = options(release, 1, server.create_database("written")?);
+    // Earlier releases do not know the key, and do not connect by default.
+    if release.has_level_9() {
+        options = unconnected(options);
+    }
     let mut quorum = Quorum::start(&options).await?;
     let brokers = start_fake_brokers(&quorum.rest(1)?).await?;
     for id in [2, 3] {

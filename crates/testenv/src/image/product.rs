@@ -101,7 +101,7 @@ const RECIPES: [Recipe; 7] = [
 const FIRST_TAG: &str = "0.0.9";
 /// The tag that the newest release's chart and operator use by default. It must differ from the
 /// workspace's version, or its images would replace this build's.
-const NEWEST_TAG: &str = "0.4.0";
+const NEWEST_TAG: &str = "0.5.0";
 
 /// Included in the server image for use with `kubectl exec`.
 pub(super) const CTL: &str = "dmqctl";

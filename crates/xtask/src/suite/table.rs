@@ -288,11 +288,12 @@ pub(super) const SUITES: [Suite; 25] = [
                 Need::Release(Release::SECOND),
                 Need::Release(Release::THIRD),
                 Need::Release(Release::FOURTH),
+                Need::Release(Release::FIFTH),
             ],
-            ..Form::whole(240)
+            ..Form::whole(300)
         },
         short: Some(Form {
-            arguments: &["release_5", "rust_api::"],
+            arguments: &["release_6", "rust_api::"],
             ..Form::whole(120)
         }),
         is_optimised: true,
