@@ -11,6 +11,7 @@ pub mod elections;
 #[cfg(test)]
 mod fixtures;
 pub mod health;
+pub mod holds;
 pub mod jobs;
 pub mod stalls;
 

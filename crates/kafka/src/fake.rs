@@ -16,6 +16,7 @@ use kafka_protocol::messages::{
     BrokerId, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use uuid::Uuid;
 
 use self::replay::{State, decode};
 use crate::auth::Access;
@@ -36,6 +37,10 @@ impl FakeListener {
             log: MetadataLog::new(image, term, rows_max),
             snapshot: None,
         }
+    }
+
+    pub fn image(&self) -> &Image {
+        self.log.image()
     }
 
     /// Returns the name and the content of the file in which a broker would keep a snapshot.
@@ -94,6 +99,8 @@ impl FakeListener {
 #[derive(Clone, Debug, Default)]
 pub struct FakeBroker {
     pub id: i32,
+    /// The ID of the directory that has the broker's metadata log.
+    pub directory: Uuid,
     /// The size limit in the broker's requests.
     pub max_bytes: i32,
     /// The number of records that the broker has appended to its log.
@@ -126,13 +133,33 @@ impl FakeBroker {
     /// # Errors
     /// Describes a response that a real broker would not survive.
     pub fn poll(&mut self, node: &mut FakeListener, quorum: &Quorum) -> Result<(), String> {
+        self.poll_with(node, quorum, |_| {})
+    }
+
+    /// Like [`Self::poll`], but the plan for a fetch passes through `review`, as it does in a node.
+    pub fn poll_with(
+        &mut self,
+        node: &mut FakeListener,
+        quorum: &Quorum,
+        review: impl FnOnce(&mut fetch::Plan),
+    ) -> Result<(), String> {
         let is_leader = self.leader == Some(node.log.image().kafka_id(quorum.own));
         if let Some(request) = self.snapshot_request().filter(|_| is_leader) {
             return self.handle_chunk(&node.read(&request, quorum));
         }
-        let plan = node.plan(&self.fetch_request(), quorum);
+        let mut plan = node.plan(&self.fetch_request(), quorum);
+        review(&mut plan);
         self.is_held = plan.is_held();
         self.handle_fetch(&node.respond(&plan))
+    }
+
+    pub fn end_offset(&self) -> u64 {
+        self.end_offset.unsigned_abs()
+    }
+
+    /// Whether the broker has been offered a snapshot, and has not installed it yet.
+    pub fn is_downloading(&self) -> bool {
+        self.download.is_some()
     }
 
     /// Whether the broker knows of a later term than the node does.
@@ -160,6 +187,7 @@ impl FakeBroker {
     pub(crate) fn fetch_request(&self) -> FetchRequest {
         let partition = FetchPartition::default()
             .with_current_leader_epoch(self.epoch)
+            .with_replica_directory_id(self.directory)
             .with_fetch_offset(self.end_offset)
             .with_last_fetched_epoch(self.last_epoch)
             .with_high_watermark(self.high_watermark);

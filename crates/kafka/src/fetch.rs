@@ -49,6 +49,8 @@ pub struct Plan {
     pub replica: i32,
     /// The end of the broker's log. It is 0 if the request was rejected as a whole.
     pub offset: u64,
+    /// The directory of that log, unless the request names no partition.
+    directory: Option<DirectoryId>,
     wait: Option<Duration>,
     responds_immediately: bool,
     outcome: Result<(Leader, Content), ResponseError>,
@@ -136,6 +138,7 @@ pub fn plan(
     Plan {
         replica,
         offset,
+        directory: Some(directory),
         wait,
         responds_immediately,
         outcome: Ok((leader, content)),
@@ -148,9 +151,14 @@ pub fn denied(request: &FetchRequest, version: i16) -> Plan {
 }
 
 fn rejected(request: &FetchRequest, version: i16, error: ResponseError) -> Plan {
+    let partition = request
+        .topics
+        .iter()
+        .find_map(|topic| topic.partitions.first());
     Plan {
         replica: replica_of(request, version),
         offset: 0,
+        directory: partition.map(|partition| DirectoryId(partition.replica_directory_id)),
         wait: wait_of(request),
         // A misconfigured broker would otherwise log the error 50 times per second.
         responds_immediately: error == ResponseError::BrokerNotAvailable,
@@ -240,6 +248,12 @@ fn content(
 }
 
 impl Plan {
+    /// Returns the broker and the directory of its metadata log, if a broker sent the request.
+    pub fn sender(&self) -> Option<(dmq_metadata::BrokerId, DirectoryId)> {
+        let broker = u32::try_from(self.replica).ok();
+        broker.map(dmq_metadata::BrokerId).zip(self.directory)
+    }
+
     /// Returns how long to wait for something to send, or `None` to respond now.
     pub fn wait(&self) -> Option<Duration> {
         self.wait.filter(|_| !self.responds_immediately)

@@ -17,12 +17,13 @@ mod service;
 use std::sync::{Arc, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Instant;
 
+use dmq_controller::holds::Positions;
 use dmq_kafka::MetadataLog;
 use dmq_kafka::auth::Policy;
 use dmq_kafka::quota::Usage;
 use dmq_replica::{DriverInput, FeedInput, View};
+use dmq_runtime::brokers::uptime;
 use dmq_runtime::config::KafkaConfig;
-use dmq_runtime::controller::positions::Positions;
 use dmq_runtime::controller::{Activity, Controller};
 use dmq_runtime::metrics::{BrokerProgress, KafkaMetrics};
 use dmq_runtime::queue::Sender;
@@ -137,20 +138,16 @@ impl Kafka {
     /// Reports the held processes to the driver, which decides what they pause.
     fn report_held_brokers(&self) {
         let view = self.view();
-        let is_lost = |offset| view.image.is_lost_offset(offset);
-        let has_replicas = |id| view.image.broker(id).is_some() && view.image.has_replicas_on(id);
         // The lock keeps the reports in order.
         let mut positions = self.positions();
-        let held = positions.held(is_lost, has_replicas, Instant::now());
-        if held != positions.reported {
-            positions.reported.clone_from(&held);
+        if let Some(held) = positions.report(&view.image, uptime()) {
             self.driver.push_always(DriverInput::HeldBrokers(held));
         }
     }
 
     /// Returns the progress of each registered Kafka broker. Only the controller knows it.
     pub(crate) fn broker_progress(&self) -> Vec<BrokerProgress> {
-        let (view, now) = (self.view(), Instant::now());
+        let (view, now) = (self.view(), uptime());
         let (positions, end) = (self.positions(), view.image.kafka_offset());
         let brokers = view.image.brokers().filter(|broker| broker.kafka.is_some());
         let progress = |id| BrokerProgress {

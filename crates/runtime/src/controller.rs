@@ -14,7 +14,6 @@ pub mod jobs;
 pub mod kafka;
 pub mod longest_log;
 pub mod noop_writer;
-pub mod positions;
 pub mod quota;
 pub mod registration;
 mod stalls;

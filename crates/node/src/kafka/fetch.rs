@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use dmq_controller::holds::Review;
 use dmq_kafka::auth::Client;
 use dmq_kafka::messages::{FetchRequest, FetchSnapshotRequest, FetchSnapshotResponse};
 use dmq_kafka::{
     Body, Encoded, Failure, FrameError, Responder, ResponseError, Snapshot, fetch, snapshot,
 };
-use dmq_metadata::{BrokerId, DirectoryId};
+use dmq_metadata::BrokerId;
+use dmq_runtime::brokers::uptime;
 use dmq_runtime::controller::Presence;
-use dmq_runtime::controller::positions::{FetchState, LastFetch};
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 
@@ -166,65 +167,19 @@ impl Service {
             return fetch::denied(request, version);
         }
         let mut plan = fetch::plan(request, version, &context, &applied.log);
-        let broker = u32::try_from(plan.replica).ok();
-        let mut partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
-        let directory = partitions
-            .next()
-            .map(|it| DirectoryId(it.replica_directory_id));
-        let Some((broker, directory)) = broker.zip(directory) else {
+        let Some((broker, _)) = plan.sender() else {
             return plan;
         };
-        presence.identify(BrokerId(broker));
-        let (mut positions, now) = (self.kafka.positions(), Instant::now());
-        if !positions.enter(quorum.term, now) {
-            return plan;
-        }
-        if positions.is_foreign(broker, directory, plan.offset) {
-            plan.hold();
-        }
-        let state = if plan.is_held() {
-            if context.image.is_lost_offset(plan.offset) {
-                FetchState::Lost
-            } else {
-                FetchState::Foreign
-            }
-        } else if !plan.is_served() {
-            return plan;
-        } else if plan.needs_snapshot() {
-            FetchState::Snapshot
-        } else if plan.offset == applied.log.end_offset() {
-            FetchState::CaughtUp
-        } else {
-            FetchState::Behind
-        };
-        let fetched = LastFetch {
-            directory,
-            offset: plan.offset,
-            state,
-            at: now,
-        };
-        let (image, id) = (context.image, BrokerId(broker));
-        let row = image.broker(id).cloned();
-        // The broker got its replicas while it followed this quorum from another directory, so this
-        // log has nothing newer about them that a freeze would protect.
-        let is_duplicate = state == FetchState::Foreign
-            && image.has_never_served(directory)
-            && !image.is_unchecked(id)
-            && image.has_replicas_on(id);
-        drop(applied);
-        let registered = row.as_ref().map(|row| {
-            let registration = row.kafka.as_ref();
-            registration.map_or(&[][..], |it| &it.directories)
-        });
-        // A new hold is urgent. The upkeep reports every other change.
-        let has_changed = if is_duplicate {
-            positions.record_duplicate(broker, fetched)
-        } else {
-            positions.record(broker, fetched, registered)
-        };
+        presence.identify(broker);
+        let mut positions = self.kafka.positions();
+        let review = positions.review(&mut plan, context.image, quorum.term, uptime());
         drop(positions);
-        self.kafka.fetches.send_replace(());
-        if has_changed && plan.is_held() {
+        drop(applied);
+        if review != Review::Ignored {
+            self.kafka.fetches.send_replace(());
+        }
+        // The upkeep reports every other change.
+        if review == Review::NewlyHeld {
             self.kafka.report_held_brokers();
         }
         plan

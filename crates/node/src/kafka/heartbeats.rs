@@ -1,13 +1,12 @@
 //! Passes the heartbeats of Kafka brokers to the controller's sessions.
 
-use std::time::Instant;
-
 use dmq_kafka::auth::Client;
 use dmq_kafka::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use dmq_kafka::{Failure, Responder, heartbeat};
 use dmq_metadata::BrokerSession;
 use dmq_metadata::liveness::Heartbeat;
 use dmq_replica::{HeartbeatOutcome, RequestError};
+use dmq_runtime::brokers::uptime;
 use dmq_runtime::controller::Presence;
 use dmq_runtime::handle::HandleError;
 
@@ -61,7 +60,7 @@ impl Service {
         let mut positions = self.kafka.positions();
         // During a hold, a broker needs no registration to shut down.
         if !outcome.should_shut_down {
-            positions.record_heartbeat(outcome.broker.0, Instant::now());
+            positions.record_heartbeat(outcome.broker.0, uptime());
         }
         Ok(outcome)
     }

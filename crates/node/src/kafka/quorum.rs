@@ -5,6 +5,7 @@ use std::time::Duration;
 use dmq_kafka::{Quorum, ReplicaState};
 use dmq_metadata::MemberId;
 use dmq_replica::View;
+use dmq_runtime::brokers::uptime;
 use dmq_runtime::ids::now;
 use dmq_runtime::status::{PublishedStatus, has_confirmed, last_contact};
 
@@ -39,12 +40,13 @@ pub(super) fn add_replicas(quorum: &mut Quorum, status: &PublishedStatus, kafka:
     }
     drop(applied);
     let positions = kafka.positions();
+    let elapsed = |at| uptime().saturating_sub(at);
     let brokers = positions.iter().map(|(id, position)| ReplicaState {
         id: i32::try_from(id).unwrap_or(i32::MAX),
         directory: position.last.directory,
         end_offset: i64::try_from(position.last.offset).unwrap_or(-1),
-        last_fetch_ms: ago(Some(position.last.at.elapsed())),
-        last_caught_up_ms: ago(position.caught_up_at.map(|at| at.elapsed())),
+        last_fetch_ms: ago(Some(elapsed(position.last.at))),
+        last_caught_up_ms: ago(position.caught_up_at.map(elapsed)),
     });
     quorum.observers.extend(brokers);
 }

@@ -4,10 +4,10 @@ use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dmq_replica::{AlarmKind, DriverInput};
-use dmq_runtime::brokers::BrokerClient;
+use dmq_runtime::brokers::{BrokerClient, uptime};
 use dmq_runtime::handle::Handle;
 use dmq_runtime::net::connection_limit::{Slot, Slots};
 use dmq_runtime::net::listener::Listener;
@@ -53,7 +53,7 @@ pub(crate) async fn serve(
     budget: usize,
     mut stop: watch::Receiver<bool>,
 ) {
-    kafka.positions().clear(Instant::now());
+    kafka.positions().clear(uptime());
     let lanes = Arc::new(Lanes::new(budget));
     let service = Service {
         handle,
@@ -124,13 +124,7 @@ async fn upkeep(service: Service) {
         tokio::time::sleep(UPKEEP_INTERVAL).await;
         kafka.snapshots.drop_if_idle();
         let (view, quorum) = service.state();
-        kafka.positions().enter(quorum.term, Instant::now());
-        if quorum.is_caught_up {
-            let is_lost = |offset| view.image.is_lost_offset(offset);
-            kafka.positions().expire(is_lost, Instant::now());
-        } else {
-            kafka.positions().clear(Instant::now());
-        }
+        kafka.positions().prune(&quorum, &view.image, uptime());
         kafka.report_held_brokers();
         let is_ready = service.handle.status().ready;
         let detail = kafka.authorizer_alarm().filter(|_| is_ready);

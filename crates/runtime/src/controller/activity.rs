@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use dmq_controller::crashes::{ConnectionId, CrashDetector};
+use dmq_controller::holds::Positions;
 use dmq_metadata::BrokerId;
 
-use super::positions::Positions;
 use crate::brokers::uptime;
 
 #[derive(Debug, Default)]

@@ -1,7 +1,7 @@
 //! Feeds the [`StallDetector`], publishes its findings and commits its decisions.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dmq_controller::stalls::{Finding, Mode, Observations, StallDetector, TICK, Timeouts};
 use dmq_metadata::events::{EventKind, EventSubject, Evidence};
@@ -50,7 +50,7 @@ async fn detect(
         let contacts = controller
             .activity
             .positions()
-            .contacts(tenure.term, Instant::now());
+            .contacts(tenure.term, uptime());
         let view = handle.view();
         let status = handle.status();
         // A verdict scans the suspect's partitions.

@@ -1,13 +1,19 @@
-//! How far each broker has fetched from this leader, and which brokers are held.
+//! Decides which brokers get no metadata, because they have read records that the quorum does not
+//! have. See `docs/development/kafka-listener.md`.
+//!
+//! [`dmq_kafka::fetch::plan`] judges one fetch by the image. [`Positions`] remembers the fetches of
+//! a term, and derives the holds that the driver enforces and that the log stores.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use dmq_controller::stalls::Contacts;
+use dmq_kafka::Quorum;
+use dmq_kafka::fetch::Plan;
 use dmq_metadata::kafka::{HOLDS_MAX, Hold, HoldCause};
-use dmq_metadata::{BrokerId, DirectoryId};
-use dmq_raft::Term;
+use dmq_metadata::{BrokerId, DirectoryId, FeatureLevel, Image, Term, UpdateKafkaHolds};
 use dmq_replica::HeldBroker;
+
+use crate::stalls::Contacts;
 
 /// How long a broker that has stopped fetching is still listed, as in Kafka.
 const LISTED_FOR: Duration = Duration::from_mins(5);
@@ -37,15 +43,26 @@ pub struct LastFetch {
     pub directory: DirectoryId,
     pub offset: u64,
     pub state: FetchState,
-    pub at: Instant,
+    pub at: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct Position {
     pub last: LastFetch,
-    pub caught_up_at: Option<Instant>,
+    pub caught_up_at: Option<Duration>,
 }
 
+/// What [`Positions::review`] made of a fetch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Review {
+    /// The fetch shows nothing about the broker's log, for example because it was redirected.
+    Ignored,
+    Recorded,
+    /// The process has just become held, which the driver must learn at once.
+    NewlyHeld,
+}
+
+/// How far each broker has fetched from this leader.
 #[derive(Debug, Default)]
 pub struct Positions {
     /// The term in which the fetches were classified.
@@ -54,34 +71,139 @@ pub struct Positions {
     /// The held processes that use the ID of a broker, but are known not to be that broker.
     duplicates: BTreeMap<u32, LastFetch>,
     /// When each broker's session was last renewed by a heartbeat.
-    heartbeats: BTreeMap<u32, Instant>,
+    heartbeats: BTreeMap<u32, Duration>,
     /// When this node was last seen not to be the active controller, or when the listener started.
-    cleared_at: Option<Instant>,
+    cleared_at: Option<Duration>,
     /// The held processes that the driver knows of.
-    pub reported: Vec<HeldBroker>,
+    reported: Vec<HeldBroker>,
+}
+
+impl FetchState {
+    fn of(plan: &Plan, image: &Image) -> Option<Self> {
+        Some(if plan.is_held() {
+            if image.is_lost_offset(plan.offset) {
+                Self::Lost
+            } else {
+                Self::Foreign
+            }
+        } else if !plan.is_served() {
+            return None;
+        } else if plan.needs_snapshot() {
+            Self::Snapshot
+        } else if plan.offset == image.kafka_offset() {
+            Self::CaughtUp
+        } else {
+            Self::Behind
+        })
+    }
 }
 
 impl LastFetch {
-    pub fn is_served(&self) -> bool {
+    fn is_served(&self) -> bool {
         !matches!(self.state, FetchState::Lost | FetchState::Foreign)
     }
 
     /// A broker with a lost offset stays held while it is stopped, because its data is still at
     /// risk.
-    fn is_held(&self, is_lost: impl Fn(u64) -> bool, now: Instant) -> bool {
+    fn is_held(&self, is_lost: impl Fn(u64) -> bool, now: Duration) -> bool {
         match self.state {
             FetchState::CaughtUp | FetchState::Behind | FetchState::Snapshot => false,
             FetchState::Lost => is_lost(self.offset),
-            FetchState::Foreign => now.duration_since(self.at) < FOREIGN_HELD_FOR,
+            FetchState::Foreign => now.saturating_sub(self.at) < FOREIGN_HELD_FOR,
         }
     }
 }
 
 impl Positions {
+    /// Records a fetch that was planned from `image` in `term`. Holds it if an earlier one showed
+    /// that its log is from another history.
+    pub fn review(&mut self, plan: &mut Plan, image: &Image, term: Term, now: Duration) -> Review {
+        let Some((id, directory)) = plan.sender().filter(|_| self.enter(term, now)) else {
+            return Review::Ignored;
+        };
+        if self.is_foreign(id.0, directory, plan.offset) {
+            plan.hold();
+        }
+        let Some(state) = FetchState::of(plan, image) else {
+            return Review::Ignored;
+        };
+        let fetch = LastFetch {
+            directory,
+            offset: plan.offset,
+            state,
+            at: now,
+        };
+        // The broker got its replicas while it followed this quorum from another directory, so this
+        // log has nothing newer about them that a freeze would protect.
+        let is_duplicate = state == FetchState::Foreign
+            && image.has_never_served(directory)
+            && !image.is_unchecked(id)
+            && image.has_replicas_on(id);
+        let has_changed = if is_duplicate {
+            self.record_duplicate(id.0, fetch)
+        } else {
+            let registered = image.broker(id).map(|broker| {
+                let registration = broker.kafka.as_ref();
+                registration.map_or(&[][..], |kafka| &kafka.directories)
+            });
+            self.record(id.0, fetch, registered)
+        };
+        if has_changed && plan.is_held() {
+            Review::NewlyHeld
+        } else {
+            Review::Recorded
+        }
+    }
+
+    /// Forgets what is out of date. Every node calls this periodically.
+    pub fn prune(&mut self, quorum: &Quorum, image: &Image, now: Duration) {
+        self.enter(quorum.term, now);
+        if quorum.is_caught_up {
+            self.expire(|offset| image.is_lost_offset(offset), now);
+        } else {
+            self.clear(now);
+        }
+    }
+
+    /// Returns the held processes for the driver, unless they are the same as in the last report.
+    pub fn report(&mut self, image: &Image, now: Duration) -> Option<Vec<HeldBroker>> {
+        let has_replicas = |id| image.broker(id).is_some() && image.has_replicas_on(id);
+        let held = self.held(|offset| image.is_lost_offset(offset), has_replicas, now);
+        (held != self.reported).then(|| {
+            self.reported.clone_from(&held);
+            held
+        })
+    }
+
+    /// Returns the command that stores what the fetches have revealed, so that it outlives this
+    /// leader. It stays due until `image` has it.
+    pub fn due(&mut self, image: &Image, term: Term, now: Duration) -> Option<UpdateKafkaHolds> {
+        if image.feature_level() < FeatureLevel::STORED_HOLDS || !self.enter(term, now) {
+            return None;
+        }
+        let holds = self.revise(image.holds(), |offset| image.is_lost_offset(offset), now);
+        let unchecked = image.unchecked_brokers().iter().copied();
+        let checked = unchecked.filter(|id| self.served_offset(id.0).is_some());
+        let checked: Vec<_> = checked.take(HOLDS_MAX).collect();
+        let admitted = self
+            .brokers
+            .values()
+            .filter(|broker| broker.last.is_served());
+        let directories = admitted.map(|broker| broker.last.directory);
+        let served = directories.filter(|directory| image.has_never_served(*directory));
+        let served: Vec<_> = served.take(HOLDS_MAX).collect();
+        let is_due = holds != image.holds() || !checked.is_empty() || !served.is_empty();
+        is_due.then_some(UpdateKafkaHolds {
+            holds,
+            checked,
+            served,
+        })
+    }
+
     /// Forgets what an earlier term found, and returns whether `term` is the latest. A deposed
     /// leader takes the brokers that follow its successor for foreign ones. It cannot store that,
     /// and must not do so after it is elected again.
-    pub fn enter(&mut self, term: Term, now: Instant) -> bool {
+    fn enter(&mut self, term: Term, now: Duration) -> bool {
         if term > self.term {
             self.clear(now);
             self.term = term;
@@ -91,12 +213,7 @@ impl Positions {
 
     /// `registered` has the log directories of the broker's registration, if it has one. Returns
     /// whether the state of the process has changed.
-    pub fn record(
-        &mut self,
-        broker: u32,
-        last: LastFetch,
-        registered: Option<&[DirectoryId]>,
-    ) -> bool {
+    fn record(&mut self, broker: u32, last: LastFetch, registered: Option<&[DirectoryId]>) -> bool {
         let before = self.brokers.get(&broker);
         if before.is_none() && registered.is_none() && self.brokers.len() >= BROKERS_MAX {
             return false;
@@ -123,18 +240,18 @@ impl Positions {
     }
 
     /// Records a held process that must not pause the cluster, and returns whether it is new.
-    pub fn record_duplicate(&mut self, broker: u32, last: LastFetch) -> bool {
+    fn record_duplicate(&mut self, broker: u32, last: LastFetch) -> bool {
         self.duplicates.insert(broker, last).is_none()
     }
 
-    pub fn record_heartbeat(&mut self, broker: u32, now: Instant) {
+    pub fn record_heartbeat(&mut self, broker: u32, now: Duration) {
         self.heartbeats.insert(broker, now);
     }
 
     /// A broker that has sent this leader no heartbeat counts from the start of the leadership.
-    pub fn heartbeat_age(&self, broker: u32, now: Instant) -> Duration {
+    pub fn heartbeat_age(&self, broker: u32, now: Duration) -> Duration {
         let last = self.heartbeats.get(&broker).copied().or(self.cleared_at);
-        last.map_or(Duration::ZERO, |at| now.duration_since(at))
+        last.map_or(Duration::ZERO, |at| now.saturating_sub(at))
     }
 
     /// Returns the end of the broker's log, unless it is unknown or the broker is held.
@@ -143,9 +260,9 @@ impl Positions {
         last.is_served().then_some(last.offset)
     }
 
-    pub(super) fn contacts(&self, term: Term, now: Instant) -> Contacts {
+    pub fn contacts(&self, term: Term, now: Duration) -> Contacts {
         let heartbeats = self.heartbeats.iter().filter(|_| term == self.term);
-        let ages = heartbeats.map(|(id, at)| (BrokerId(*id), now.duration_since(*at)));
+        let ages = heartbeats.map(|(id, at)| (BrokerId(*id), now.saturating_sub(*at)));
         Contacts {
             fetched: self.following(term),
             heartbeat_ages: ages.collect(),
@@ -167,11 +284,11 @@ impl Positions {
     }
 
     /// Returns the held processes in order of ID. A held broker hides its duplicate.
-    pub fn held(
+    fn held(
         &self,
         is_lost: impl Fn(u64) -> bool,
         has_replicas: impl Fn(BrokerId) -> bool,
-        now: Instant,
+        now: Duration,
     ) -> Vec<HeldBroker> {
         let duplicates = self.duplicates.iter().map(|(id, last)| (*id, (last, true)));
         let brokers = self.iter().map(|(id, it)| (id, (&it.last, false)));
@@ -191,14 +308,9 @@ impl Positions {
     }
 
     /// Returns the holds to store: the `stored` ones, as revised by the fetches from this leader.
-    pub fn revise(
-        &self,
-        stored: &[Hold],
-        is_lost: impl Fn(u64) -> bool,
-        now: Instant,
-    ) -> Vec<Hold> {
+    fn revise(&self, stored: &[Hold], is_lost: impl Fn(u64) -> bool, now: Duration) -> Vec<Hold> {
         let is_new_leader =
-            (self.cleared_at).is_none_or(|at| now.duration_since(at) < FOREIGN_HELD_FOR);
+            (self.cleared_at).is_none_or(|at| now.saturating_sub(at) < FOREIGN_HELD_FOR);
         let revised = stored.iter().filter_map(|hold| {
             let last = self.brokers.get(&hold.broker.0).map(|it| it.last);
             let cause = match hold.cause {
@@ -239,7 +351,7 @@ impl Positions {
     }
 
     /// Whether the log was found to be from another history, and has not changed since.
-    pub fn is_foreign(&self, broker: u32, directory: DirectoryId, offset: u64) -> bool {
+    fn is_foreign(&self, broker: u32, directory: DirectoryId, offset: u64) -> bool {
         let own = self.brokers.get(&broker).map(|position| &position.last);
         let mut all = own.into_iter().chain(self.duplicates.get(&broker));
         all.any(|last| {
@@ -254,8 +366,8 @@ impl Positions {
 
     /// Forgets the brokers that stopped fetching long ago, unless they still send heartbeats, must
     /// not be served or must be told from a duplicate.
-    pub fn expire(&mut self, is_lost: impl Fn(u64) -> bool, now: Instant) {
-        let is_recent = |at: &Instant| now.duration_since(*at) < LISTED_FOR;
+    fn expire(&mut self, is_lost: impl Fn(u64) -> bool, now: Duration) {
+        let is_recent = |at: &Duration| now.saturating_sub(*at) < LISTED_FOR;
         self.duplicates.retain(|_, last| is_recent(&last.at));
         self.brokers.retain(|id, Position { last, .. }| {
             is_recent(&last.at)
@@ -266,7 +378,7 @@ impl Positions {
         });
     }
 
-    pub fn clear(&mut self, now: Instant) {
+    pub fn clear(&mut self, now: Duration) {
         *self = Self {
             term: self.term,
             cleared_at: Some(now),
@@ -277,166 +389,6 @@ impl Positions {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const DIRECTORY: DirectoryId = DirectoryId::from_u128(100);
-
-    fn fetched(state: FetchState, at: Instant) -> LastFetch {
-        LastFetch {
-            directory: DIRECTORY,
-            offset: 7,
-            state,
-            at,
-        }
-    }
-
-    fn held(positions: &Positions, is_lost: bool, now: Instant) -> Vec<(u32, u64)> {
-        let held = positions.held(|_| is_lost, |_| true, now);
-        held.iter().map(|it| (it.id.0, it.offset)).collect()
-    }
-
-    #[test]
-    fn broker_with_a_lost_offset_stays_held_until_the_recovery_is_confirmed() {
-        let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::Lost, start), None);
-        positions.record(2, fetched(FetchState::Behind, start), None);
-        let later = start + LISTED_FOR;
-        positions.expire(|_| true, later);
-        assert_eq!(held(&positions, true, later), [(1, 7)]);
-        assert_eq!(positions.iter().count(), 1);
-        assert_eq!(held(&positions, false, later), []);
-        positions.expire(|_| false, later);
-        assert_eq!(positions.iter().count(), 0);
-    }
-
-    #[test]
-    fn stuck_fetch_is_remembered_while_the_broker_sends_heartbeats() {
-        let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.enter(Term(3), start);
-        let states = [FetchState::Behind, FetchState::Snapshot, FetchState::Lost];
-        for (id, state) in (1..).zip(states) {
-            positions.record(id, fetched(state, start), None);
-            positions.record_heartbeat(id, start + LISTED_FOR);
-        }
-        positions.record_heartbeat(4, start);
-        positions.expire(|_| true, start + LISTED_FOR);
-        assert_eq!(
-            positions.following(Term(3)),
-            BTreeMap::from([(BrokerId(1), 7), (BrokerId(4), 0)])
-        );
-        assert!(positions.following(Term(4)).is_empty());
-    }
-
-    #[test]
-    fn verdict_of_a_deposed_leader_ends_with_its_term() {
-        let (mut positions, now) = (Positions::default(), Instant::now());
-        assert!(positions.enter(Term(3), now));
-        positions.record(1, fetched(FetchState::Foreign, now), None);
-        assert!(positions.enter(Term(3), now) && positions.is_foreign(1, DIRECTORY, 7));
-        assert!(positions.enter(Term(5), now) && !positions.is_foreign(1, DIRECTORY, 7));
-        assert_eq!(positions.revise(&[], |_| false, now), []);
-        assert!(!positions.enter(Term(3), now));
-    }
-
-    #[test]
-    fn broker_from_another_history_is_held_only_while_it_fetches() {
-        let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::Foreign, start), None);
-        assert_eq!(held(&positions, false, start), [(1, 7)]);
-        assert_eq!(held(&positions, false, start + FOREIGN_HELD_FOR), []);
-    }
-
-    #[test]
-    fn broker_from_another_history_is_remembered_until_its_log_changes() {
-        let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::Foreign, start), None);
-        positions.record(2, fetched(FetchState::Lost, start), None);
-        assert!(!positions.is_foreign(2, DIRECTORY, 7));
-        positions.expire(|_| false, start + LISTED_FOR);
-        assert!(positions.is_foreign(1, DIRECTORY, 7));
-        assert!(!positions.is_foreign(1, DIRECTORY, 0));
-    }
-
-    #[test]
-    fn process_with_a_brokers_id_is_a_duplicate_only_once_the_broker_has_fetched() {
-        let (mut positions, start) = (Positions::default(), Instant::now());
-        let own = fetched(FetchState::CaughtUp, start);
-        let other = |at| LastFetch {
-            directory: DirectoryId::from_u128(101),
-            ..fetched(FetchState::Foreign, at)
-        };
-        let (registered, later) = (Some(&[own.directory][..]), start + LISTED_FOR);
-        positions.record(1, other(start), registered);
-        assert!(!positions.held(|_| false, |_| true, start)[0].is_duplicate);
-        positions.record(1, own, registered);
-        for at in [later, later + LISTED_FOR] {
-            positions.record(1, other(at), registered);
-            positions.expire(|_| false, at);
-            assert!(positions.held(|_| false, |_| true, at)[0].is_duplicate);
-            assert_eq!(held(&positions, false, at), [(1, 7)]);
-            assert!(positions.is_foreign(1, other(at).directory, 7));
-            assert!(!positions.is_foreign(1, own.directory, 7));
-        }
-    }
-
-    #[test]
-    fn stored_holds_pass_to_the_next_leader_and_end_with_their_cause() {
-        use HoldCause::{Dormant, Foreign, Lost};
-        let causes =
-            |holds: &[Hold]| -> Vec<_> { holds.iter().map(|it| (it.broker.0, it.cause)).collect() };
-        let (mut old, mut new, start) =
-            (Positions::default(), Positions::default(), Instant::now());
-        old.record(1, fetched(FetchState::Lost, start), None);
-        old.record(2, fetched(FetchState::Foreign, start), None);
-        old.record(3, fetched(FetchState::CaughtUp, start), None);
-        let stored = old.revise(&[], |_| true, start);
-        assert_eq!(causes(&stored), [(1, Lost), (2, Foreign)]);
-
-        new.clear(start);
-        assert_eq!(new.revise(&stored, |_| true, start), stored);
-        let later = new.revise(&stored, |_| true, start + FOREIGN_HELD_FOR);
-        assert_eq!(causes(&later), [(1, Lost), (2, Dormant)]);
-        assert_eq!(
-            causes(&new.revise(&later, |_| false, start)),
-            [(2, Dormant)]
-        );
-
-        // Broker 1 returns on another disk, and broker 2 without its metadata log.
-        let wiped = LastFetch {
-            directory: DirectoryId::from_u128(101),
-            ..fetched(FetchState::Behind, start)
-        };
-        new.record(1, wiped, None);
-        new.record(2, fetched(FetchState::Behind, start), None);
-        assert_eq!(new.revise(&stored, |_| true, start), []);
-    }
-
-    #[test]
-    fn invented_ids_do_not_hide_a_registered_broker() {
-        let (mut positions, start) = (Positions::default(), Instant::now());
-        for id in 1..5_000 {
-            positions.record(id, fetched(FetchState::Behind, start), None);
-        }
-        positions.record(0, fetched(FetchState::Lost, start), Some(&[]));
-        assert_eq!(positions.iter().count(), BROKERS_MAX + 1);
-        assert_eq!(held(&positions, true, start), [(0, 7)]);
-    }
-
-    #[test]
-    fn held_broker_is_released_when_it_starts_afresh() {
-        let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::Lost, start), None);
-        positions.record(1, fetched(FetchState::Behind, start), None);
-        assert_eq!(held(&positions, true, start), []);
-    }
-
-    #[test]
-    fn broker_that_falls_behind_keeps_the_time_when_it_was_caught_up() {
-        let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::CaughtUp, start), None);
-        positions.record(1, fetched(FetchState::Behind, start + LISTED_FOR), None);
-        let (_, position) = positions.iter().next().unwrap();
-        assert_eq!(position.caught_up_at, Some(start));
-    }
-}
+mod simulation;
+#[cfg(test)]
+mod tests;
