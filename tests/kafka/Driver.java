@@ -83,6 +83,10 @@ public class Driver {
             case "consume-in-group" -> { return Clients.consumeInGroup(words[1], words[2]); }
             case "consume-shared" -> { return Clients.consumeShared(words[1]); }
             case "transactions" -> Clients.transactions(words[1]);
+            case "transaction-start" -> Transactions.start(words[1], words[2]);
+            case "transaction-wait" -> { return Transactions.poll(Integer.parseInt(words[1])); }
+            case "transaction-finish" ->
+                Transactions.last.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
             case "admin-topics" -> Tools.topics();
             case "admin-configs" -> Tools.configs(words[1]);
             case "admin-reassignments" -> Tools.reassignments(words[1], words[2]);
@@ -354,6 +358,35 @@ public class Driver {
             producer.beginTransaction();
             for (String value : values) {
                 producer.send(new ProducerRecord<>(topic, value, value)).get();
+            }
+        }
+    }
+
+    /** One long-lived producer, whose transactions run in the background. */
+    static class Transactions {
+        static KafkaProducer<String, String> producer;
+        static FutureTask<Void> last;
+
+        static void start(String topic, String value) {
+            if (producer == null) {
+                producer = new KafkaProducer<>(client("transactional.id", topic));
+                producer.initTransactions();
+            }
+            last = new FutureTask<>(() -> {
+                Clients.begin(producer, topic, value);
+                producer.commitTransaction();
+                return null;
+            });
+            new Thread(last).start();
+        }
+
+        /** Fails if the last transaction fails within this time. */
+        static String poll(int seconds) throws Exception {
+            try {
+                last.get(seconds, TimeUnit.SECONDS);
+                return "committed";
+            } catch (java.util.concurrent.TimeoutException expected) {
+                return "waiting";
             }
         }
     }

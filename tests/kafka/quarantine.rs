@@ -4,6 +4,7 @@
 
 mod history;
 mod stress;
+mod transactions;
 
 use std::time::Duration;
 

@@ -72,6 +72,8 @@ pub struct Positions {
     duplicates: BTreeMap<u32, LastFetch>,
     /// When each broker's session was last renewed by a heartbeat.
     heartbeats: BTreeMap<u32, Duration>,
+    /// The end of the metadata that each broker had applied at its last heartbeat.
+    applied: BTreeMap<BrokerId, u64>,
     /// When this node was last seen not to be the active controller, or when the listener started.
     cleared_at: Option<Duration>,
     /// The held processes that the driver knows of.
@@ -246,6 +248,14 @@ impl Positions {
 
     pub fn record_heartbeat(&mut self, broker: u32, now: Duration) {
         self.heartbeats.insert(broker, now);
+    }
+
+    pub fn record_applied(&mut self, broker: BrokerId, end: u64) {
+        self.applied.insert(broker, end);
+    }
+
+    pub fn applied_offset(&self, broker: BrokerId) -> Option<u64> {
+        self.applied.get(&broker).copied()
     }
 
     /// A broker that has sent this leader no heartbeat counts from the start of the leadership.

@@ -6,6 +6,7 @@
 
 pub mod backoff;
 pub mod balancer;
+pub mod coordinators;
 pub mod crashes;
 pub mod elections;
 #[cfg(test)]

@@ -139,6 +139,8 @@ impl FeatureLevel {
     pub const LINEAGE: Self = Self(8);
     /// The level that checks a tiered topic's local retention against the one that it inherits.
     pub const INHERITED_RETENTION: Self = Self(8);
+    /// The level at which an automatic quarantine moves transaction coordinators in a second step.
+    pub const KEPT_COORDINATORS: Self = Self(10);
     /// The level that stores the event history.
     pub const EVENTS: Self = Self(9);
     /// The level at which a changed reassignment of an offline partition keeps every replica.

@@ -4,6 +4,9 @@
 //! serve. Starting one takes no partition offline: the broker is not removed from the partitions that
 //! are [exempt](is_exempt), and leads those for which it is the only clean candidate. The others
 //! have one in-sync replica fewer, so they tolerate one failure or restart fewer.
+//!
+//! An automatic quarantine also leaves the broker its [transaction coordinators](keeps_coordinators),
+//! until the controller repeats the request.
 
 use std::sync::Arc;
 
@@ -12,13 +15,16 @@ use crate::changes::Change;
 use crate::directories::is_offline;
 use crate::election::{elect, revise};
 use crate::eligibility::minimum_isr;
-use crate::ids::{BrokerId, WallTime};
+use crate::ids::{BrokerId, FeatureLevel, WallTime};
 use crate::image::Image;
 use crate::longest_log::candidates;
+use crate::names::TopicName;
 use crate::partition::{Partition, PartitionKey};
 use crate::restart::StopImpact;
 use crate::wire::{wire_choice, wire_struct};
 
+/// The topic whose leaders are Kafka's transaction coordinators.
+pub const TRANSACTION_STATE: &str = "__transaction_state";
 pub const REASON_BYTES_MAX: usize = 512;
 /// The most replicas that count as [stragglers](MissedIsrs::has_only_stragglers).
 const STRAGGLERS_MAX: usize = 10;
@@ -69,7 +75,8 @@ pub struct Assessment {
     pub leaders_moved: u32,
     /// Includes `leaders_moved`.
     pub isrs_left: u32,
-    /// The broker stays in the ISR, because these are exempt or have no other clean candidate.
+    /// The broker stays in the ISR, because these are exempt, have no other clean candidate or keep
+    /// their transaction coordinator.
     pub kept: Vec<PartitionKey>,
     /// These would fall below their minimum ISR.
     pub below_minimum: Vec<PartitionKey>,
@@ -125,9 +132,15 @@ impl Assessment {
     }
 }
 
-/// Assesses a broker's current or possible quarantine. This visits all its partitions.
+/// Assesses a quarantine that also moves the broker's transaction coordinators. This visits all its
+/// partitions.
 pub fn assess(image: &Image, broker: BrokerId) -> Assessment {
-    let image = assuming_quarantine(image, broker);
+    assess_as(image, broker, Origin::Manual)
+}
+
+/// Assesses a broker's current or possible quarantine of the given origin.
+pub fn assess_as(image: &Image, broker: BrokerId, origin: Origin) -> Assessment {
+    let image = assuming_quarantine(image, broker, origin);
     let mut assessment = Assessment::default();
     for partition in image.partitions_on_any(&[broker]) {
         if partition.leader.is_some() {
@@ -199,6 +212,30 @@ pub fn is_exempt(image: &Image, partition: &Partition) -> bool {
 pub(crate) fn applies(image: &Image, partition: &Partition, broker: BrokerId) -> bool {
     image.is_quarantined(broker)
         && !(is_exempt(image, partition) && partition.original().contains(&broker))
+        && !keeps_coordinator(image, partition, broker)
+}
+
+/// Whether an automatic quarantine has left the broker a partition of [`TRANSACTION_STATE`] to lead.
+/// A broker that cannot apply metadata would not learn of a successor, and would go on responding to
+/// producers from outdated state.
+pub fn keeps_coordinators(image: &Image, broker: BrokerId) -> bool {
+    let name = TopicName::parse(TRANSACTION_STATE).ok();
+    let topic = name.and_then(|name| image.topic_by_name(&name));
+    let mut partitions = topic
+        .into_iter()
+        .flat_map(|topic| image.partitions_of(topic.id));
+    partitions.any(|partition| keeps_coordinator(image, partition, broker))
+}
+
+fn keeps_coordinator(image: &Image, partition: &Partition, broker: BrokerId) -> bool {
+    let is_automatic = |stored: &Quarantine| {
+        (stored.stage, stored.origin) == (Stage::Quarantined, Origin::Automatic)
+    };
+    let topic = || image.topic_by_id(partition.topic_id);
+    image.feature_level() >= FeatureLevel::KEPT_COORDINATORS
+        && partition.leader == Some(broker)
+        && image.quarantine(broker).is_some_and(is_automatic)
+        && topic().is_some_and(|topic| topic.name.as_str() == TRANSACTION_STATE)
 }
 
 /// Whether the broker must not be elected even uncleanly. Its quarantine may be why it lacks records
@@ -210,13 +247,13 @@ pub(crate) fn is_barred(image: &Image, partition: &Partition, broker: BrokerId) 
 }
 
 /// Returns a copy of the image in which elections treat the broker as quarantined.
-pub(crate) fn assuming_quarantine(image: &Image, broker: BrokerId) -> Image {
+pub(crate) fn assuming_quarantine(image: &Image, broker: BrokerId, origin: Origin) -> Image {
     let mut copy = image.clone();
     if let Some(old) = image.broker(broker) {
         let mut row = Broker::clone(old);
         row.quarantine = Some(Box::new(Quarantine {
             stage: Stage::Quarantined,
-            origin: Origin::Manual,
+            origin,
             reason: String::new(),
             since: WallTime(0),
             strikes: 0,

@@ -67,10 +67,12 @@ fn of_quarantine(image: &Image, id: BrokerId, stored: &Quarantine) -> BrokerProb
             .finding(summary, details)
             .with_detail("the controller lets it lead again once it has stayed in sync");
     }
-    let impact = quarantine::assess(image, id);
+    let impact = quarantine::assess_as(image, id, stored.origin);
     let kept = impact.kept.len();
     let blocked = impact.blocked.len();
-    let command = if kept + blocked > 0 {
+    let is_coordinator = quarantine::keeps_coordinators(image, id);
+    // A preview would suggest a manual quarantine, which moves the coordinators unsafely.
+    let command = if kept + blocked > 0 && !is_coordinator {
         preview(id)
     } else {
         details
@@ -87,6 +89,12 @@ fn of_quarantine(image: &Image, id: BrokerId, stored: &Quarantine) -> BrokerProb
     };
     if kept > 0 {
         found = found.with_detail(&format!("partitions that still depend on it: {kept}"));
+    }
+    if is_coordinator {
+        found = found.with_detail(
+            "it stays a transaction coordinator while it cannot apply metadata, so kill it if you \
+             cannot repair it soon",
+        );
     }
     if blocked > 0 {
         found = found.with_detail(&format!(

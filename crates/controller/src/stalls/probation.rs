@@ -52,9 +52,15 @@ impl Scan {
     fn new(seen: &Observations<'_>, broker: BrokerId) -> Self {
         let image = seen.image;
         let missed = MissedIsrs::of(image, broker);
+        // A new quarantine must be able to move the transaction coordinators in its second step.
+        let assessment = if image.is_quarantined(broker) {
+            quarantine::assess_as(image, broker, Origin::Automatic)
+        } else {
+            quarantine::assess(image, broker)
+        };
         Self {
             at: seen.now,
-            assessment: quarantine::assess(image, broker),
+            assessment,
             smallest_isr: missed.partitions.iter().map(|row| row.isr.len()).min(),
             has_caught_up: missed.has_only_stragglers(),
             is_throttled: Limits::all(image).any(|it| it.would_delay(broker)),

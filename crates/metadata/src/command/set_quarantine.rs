@@ -120,7 +120,13 @@ impl SetQuarantine {
         }
         let (mut changes, mut keeps_partitions) = (Vec::new(), false);
         if self.stage == Some(Stage::Quarantined) {
-            let assumed = quarantine::assuming_quarantine(image, id);
+            // The controller repeats its request to move the transaction coordinators too.
+            let origin = if self.automatic.is_some() && !old.is_quarantined() {
+                Origin::Automatic
+            } else {
+                Origin::Manual
+            };
+            let assumed = quarantine::assuming_quarantine(image, id, origin);
             for partition in image.partitions_on_any(&[id]) {
                 let revised = quarantine::evict(&assumed, partition, id);
                 let row: &Arc<_> = revised.as_ref().unwrap_or(partition);
@@ -176,12 +182,13 @@ impl SetQuarantine {
         let (image, id) = (context.image, self.broker_id);
         let broker = context.broker(id, condition.epoch)?;
         let origin = |id: BrokerId| image.quarantine(id).map(|it| it.origin);
-        let mut quarantined = image.quarantined_brokers();
+        let mut quarantined = image.quarantined_brokers().filter(|other| other.id != id);
+        let is_complete = broker.is_quarantined() && !quarantine::keeps_coordinators(image, id);
         let rule = if origin(id) == Some(Origin::Manual) {
             "an administrator has quarantined the broker"
         } else if broker.stage() != condition.stage {
             "the broker's quarantine has changed"
-        } else if self.stage != Some(Stage::Quarantined) || broker.is_quarantined() {
+        } else if self.stage != Some(Stage::Quarantined) || is_complete {
             return Ok(());
         } else if !broker.is_running() {
             "the broker is fenced or shutting down"

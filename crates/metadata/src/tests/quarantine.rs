@@ -15,7 +15,10 @@ use crate::RejectionCode::{
 };
 use crate::kafka::tests::{records, serving};
 use crate::quarantine::Stage::{self, Probation, Quarantined};
-use crate::quarantine::{Assessment, REASON_BYTES_MAX, assess, awaits_replica, is_exempt, serves};
+use crate::quarantine::{
+    Assessment, Origin, REASON_BYTES_MAX, TRANSACTION_STATE, assess, assess_as, awaits_replica,
+    is_exempt, serves,
+};
 use crate::{
     BrokerId, Command, Election, FeatureLevel, Image, MIN_INSYNC_REPLICAS, Partition,
     SetQuarantine, UnregisterBroker, WallTime, balance, eligibility,
@@ -53,6 +56,62 @@ fn assert_state(cluster: &Cluster, expected: &str) {
     let row = cluster.partition("orders", 0);
     let epochs = format!(" epochs {}/{}", row.leader_epoch, row.partition_epoch);
     assert_eq!(leader_and_isr(&row).replace(&epochs, ""), expected);
+}
+
+/// The sick broker leads one partition of the transaction log, and follows the other.
+fn with_coordinators(level: FeatureLevel) -> Cluster {
+    let mut cluster = Cluster::at_level_with_brokers(level, 3);
+    cluster.expect(assigned(TRANSACTION_STATE, &[&[1, 2, 3], &[2, 1, 3]]));
+    cluster.expect(set(TRANSACTION_STATE, MIN_INSYNC_REPLICAS, "2"));
+    cluster.expect(assigned("orders", &[&[1, 2, 3]]));
+    cluster
+}
+
+fn coordinator(cluster: &Cluster) -> Option<BrokerId> {
+    cluster.partition(TRANSACTION_STATE, 0).leader
+}
+
+#[test]
+fn automatic_quarantine_moves_a_transaction_coordinator_only_when_it_is_repeated() {
+    let mut cluster = with_coordinators(FeatureLevel::KEPT_COORDINATORS);
+    cluster.expect(automatic(&cluster, 1, Quarantined));
+    assert_state(&cluster, "leader 2 isr [2, 3]");
+    assert!(!cluster.partition(TRANSACTION_STATE, 1).is_in_sync(SICK));
+    // Neither an ISR change nor another broker's return moves it.
+    cluster.set_isr(TRANSACTION_STATE, 0, &[1]);
+    restart(&mut cluster, 3, true);
+    assert_eq!(coordinator(&cluster), Some(SICK));
+    assert!(!cluster.broker(1).appears_fenced());
+    let current = assess_as(&cluster.image, SICK, Origin::Automatic);
+    assert_eq!((current.kept.len(), current.leaders_moved), (1, 0));
+
+    cluster.expect(automatic(&cluster, 1, Quarantined));
+    assert_eq!(coordinator(&cluster), Some(BrokerId(2)));
+    assert!(cluster.broker(1).appears_fenced());
+}
+
+#[test]
+fn kept_coordinator_moves_with_a_fence_or_a_manual_quarantine_but_not_if_it_is_needed() {
+    let mut cluster = with_coordinators(FeatureLevel::KEPT_COORDINATORS);
+    cluster.expect(automatic(&cluster, 1, Quarantined));
+    for command in [manual(), Command::FenceBroker(cluster.session(1))] {
+        let mut cluster = cluster.clone();
+        cluster.expect(command);
+        assert_eq!(coordinator(&cluster), Some(BrokerId(2)));
+    }
+    cluster.fence(3);
+    cluster.expect_rejection(
+        automatic(&cluster, 1, Quarantined),
+        InvalidRequest,
+        "brokerId",
+    );
+}
+
+#[test]
+fn automatic_quarantine_moves_a_transaction_coordinator_at_once_at_level_9() {
+    let mut cluster = with_coordinators(FeatureLevel(9));
+    cluster.expect(automatic(&cluster, 1, Quarantined));
+    assert_eq!(coordinator(&cluster), Some(BrokerId(2)));
 }
 
 #[test]

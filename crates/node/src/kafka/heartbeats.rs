@@ -39,6 +39,13 @@ impl Service {
             }
         }
         let outcome = self.renew(heartbeat).await?;
+        if let Ok(last) = u64::try_from(offset)
+            && !outcome.should_shut_down
+        {
+            self.kafka
+                .positions()
+                .record_applied(outcome.broker, last + 1);
+        }
         if self.kafka.fences_crashed_brokers && !outcome.fenced && !outcome.should_shut_down {
             let (broker_id, epoch) = (outcome.broker, outcome.epoch);
             let session = BrokerSession { broker_id, epoch };

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use dmq_controller::coordinators::CoordinatorTransfer;
 use dmq_controller::stalls::{Finding, Mode, Observations, StallDetector, TICK, Timeouts};
 use dmq_metadata::events::{EventKind, EventSubject, Evidence};
 use dmq_metadata::{Command, FeatureLevel, Image, RecordEvent};
@@ -39,6 +40,7 @@ async fn detect(
     let handle = &tenure.handle;
     let publisher = Publisher(Arc::clone(&controller.health));
     let mut detector = StallDetector::default();
+    let mut transfer = CoordinatorTransfer::default();
     let mut probes = controller.brokers.log_ends.clone().map(OffsetProbes::new);
     let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -53,9 +55,10 @@ async fn detect(
             .contacts(tenure.term, uptime());
         let view = handle.view();
         let status = handle.status();
+        let activity = Arc::clone(&controller.activity);
         // A verdict scans the suspect's partitions.
         let step = move || {
-            let decision = detector.step(&Observations {
+            let mut decision = detector.step(&Observations {
                 now,
                 image: &view.image,
                 mode,
@@ -65,10 +68,13 @@ async fn detect(
                 contacts: &contacts,
                 readings: &readings.unwrap_or_default(),
             });
-            (detector, decision)
+            let applied = |broker| activity.positions().applied_offset(broker);
+            let transferred = transfer.step(&view.image, applied);
+            decision.command = decision.command.or(transferred);
+            (detector, transfer, decision)
         };
         let decision;
-        (detector, decision) = blocking(step).await?;
+        (detector, transfer, decision) = blocking(step).await?;
         let view = handle.view();
         let new = publisher.findings(decision.findings, &view.image, now);
         if view.image.feature_level() >= FeatureLevel::EVENTS {
