@@ -2,11 +2,16 @@
 
 use dmq_metadata::{Broker, Image, Listener};
 
-/// Returns the listeners that need no password, in the order in which to try them. Those with TLS
-/// come first, because they authenticate both ends.
+/// Returns the listeners that need no password, in the order in which to try them.
+///
+/// The inter-broker listener comes first, because it is meant for the cluster's own traffic. Kafka
+/// registers it first, which makes it the broker's main address. Of the others, those with TLS come
+/// first, because they authenticate both ends.
 pub fn listeners(broker: &Broker, has_certificate: bool) -> Vec<&Listener> {
     let secure = with_protocol(broker, "SSL").filter(|_| has_certificate);
-    secure.chain(with_protocol(broker, "PLAINTEXT")).collect()
+    let mut all: Vec<&Listener> = secure.chain(with_protocol(broker, "PLAINTEXT")).collect();
+    all.sort_by_key(|listener| (&listener.host, listener.port) != (&broker.host, broker.port));
+    all
 }
 
 /// Returns the first choice of any broker. Fenced brokers count, so an outage does not change it.
