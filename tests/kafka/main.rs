@@ -5,6 +5,7 @@ mod brokers;
 mod certificates;
 mod clients;
 mod cluster;
+mod comparison;
 mod connection;
 mod cordons;
 mod crashes;

@@ -54,7 +54,8 @@ pub enum Probe {
 pub struct Found {
     pub ends: Vec<(BrokerId, Question, LogEnd)>,
     pub denied: BTreeSet<TopicId>,
-    /// The brokers for which a request failed or was denied.
+    /// The brokers that could not be asked. One that is slow, throttled or denies a topic is not
+    /// among them.
     pub failed: BTreeSet<BrokerId>,
 }
 

@@ -19,7 +19,9 @@ use dmq_rebalance::sizes::Snapshot;
 use dmq_replica::Status;
 use dmq_settings::quorum::MemberState;
 
-pub use self::elections::{BrokerConnection, ConnectionState, why_logs_are_not_compared};
+pub use self::elections::{
+    BrokerConnection, ConnectionState, DeniedRights, NAMED_TOPICS_MAX, why_logs_are_not_compared,
+};
 pub use self::log_directories::list as log_directories;
 pub use self::lowerings::warnings as lowering_warnings;
 use self::quorum::QuorumAssessment;
@@ -38,8 +40,6 @@ pub struct HealthObservations<'a> {
     pub sizes: Snapshot,
     /// The brokers that look sick, but are not quarantined.
     pub suspects: Vec<stalls::Finding>,
-    /// A warning while brokers deny the controller the offsets that reveal a sick broker.
-    pub probe_denial: Option<String>,
     pub shortfalls: Vec<Shortfall>,
     /// Newest first.
     pub jobs: &'a [Job],
@@ -53,9 +53,6 @@ pub fn assess_brokers(seen: &HealthObservations<'_>) -> BrokerHealth {
     let expects_sizes = seen.connection.state == ConnectionState::On;
     log_directories::assess(&mut health, image, expects_sizes.then_some(&seen.sizes));
     elections::assess(&mut health, seen);
-    if let Some(denial) = &seen.probe_denial {
-        health.warnings.push(BrokerProblem::new(denial, ""));
-    }
     sick_brokers::assess(&mut health, image, &seen.suspects);
     lagging_replicas::assess(&mut health, image);
     let starved = seen.shortfalls.iter().map(|it| it.finding(image));

@@ -10,23 +10,27 @@ mod fixture;
 mod log_ends;
 mod moves;
 mod offsets;
+mod rights;
 mod source;
 
-use std::sync::{Arc, LazyLock};
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
-use dmq_metadata::{Broker, Image};
+use dmq_controller::health::DeniedRights;
+use dmq_metadata::{Broker, BrokerId, Image};
 pub use dmq_rebalance::sizes::{Directory, Report, Snapshot, Space};
 
 use self::client::Client;
 pub(crate) use self::client::TIMEOUT;
 use self::collector::{Collector, Scope};
 pub use self::credentials::check_files;
-pub(crate) use self::log_ends::LogEndClient;
+pub(crate) use self::log_ends::{InFlight, LogEndClient};
 pub use self::moves::Copies;
 use self::moves::Moves;
 pub(crate) use self::offsets::OffsetProbes;
+use self::rights::RightsTests;
 pub(crate) use self::source::blocking;
 use crate::config::BrokersConfig;
 use crate::handle::Handle;
@@ -51,6 +55,7 @@ pub struct BrokerClient {
     origin: Origin,
     moves: Arc<ArcSwap<Moves>>,
     pub(crate) log_ends: Option<Arc<LogEndClient>>,
+    rights: Option<Arc<RightsTests>>,
 }
 
 #[derive(Clone, Default)]
@@ -65,17 +70,20 @@ enum Origin {
 impl BrokerClient {
     pub fn new(config: Option<&BrokersConfig>, handle: &Handle) -> Self {
         let cluster = handle.view().image.cluster_id().clone();
-        let origin = config.map_or(Origin::Off, |config| {
-            let handle = handle.clone();
-            let image = move || (handle.status().is_leader()).then(|| handle.view().image.clone());
-            let client = Arc::new(Client::new(config, cluster.clone()));
-            let collector = Collector::new(client, Box::new(image), config.is_automatic());
-            Origin::Brokers(Arc::new(collector), config.interval)
-        });
+        let Some(config) = config else {
+            return Self::default();
+        };
+        let handle = handle.clone();
+        let image = move || (handle.status().is_leader()).then(|| handle.view().image.clone());
+        let client = Arc::new(Client::new(config, cluster.clone()));
+        let collector = Collector::new(client, Box::new(image.clone()), config.is_automatic());
+        let log_ends = Arc::new(LogEndClient::new(config, cluster));
+        let rights = RightsTests::new(Arc::clone(&log_ends), Box::new(image));
         Self {
-            origin,
+            origin: Origin::Brokers(Arc::new(collector), config.interval),
             moves: Arc::default(),
-            log_ends: config.map(|config| Arc::new(LogEndClient::new(config, cluster))),
+            log_ends: Some(log_ends),
+            rights: Some(Arc::new(rights)),
         }
     }
 
@@ -83,8 +91,7 @@ impl BrokerClient {
     pub fn fixed(snapshot: Snapshot) -> Self {
         Self {
             origin: Origin::Fixed(snapshot),
-            moves: Arc::default(),
-            log_ends: None,
+            ..Self::default()
         }
     }
 
@@ -174,6 +181,20 @@ impl BrokerClient {
         self.log_ends.as_ref()?.error(broker)
     }
 
+    /// Tests the rights on the topics that have changed, and returns the brokers for which it is
+    /// still unknown whether they would report all their log ends.
+    pub async fn test_rights(&self, image: &Image) -> BTreeSet<BrokerId> {
+        match &self.rights {
+            Some(rights) => rights.catch_up(image.index(), LISTING_WAIT).await,
+            None => BTreeSet::new(),
+        }
+    }
+
+    /// Returns the rights that a comparison of logs needs, and that the broker was found to deny.
+    pub fn denied_rights(&self, broker: &Broker) -> Option<DeniedRights> {
+        self.rights.as_ref()?.denied(broker)
+    }
+
     /// Counts the online brokers for which the latest request failed.
     pub fn failing_brokers(&self) -> usize {
         match &self.origin {
@@ -200,7 +221,12 @@ impl BrokerClient {
                 tokio::time::sleep(period(moving.unwrap_or(0))).await;
             }
         };
-        tokio::join!(rounds, moves);
+        let rights = async {
+            if let Some(rights) = self.rights.clone() {
+                rights.run().await;
+            }
+        };
+        tokio::join!(rounds, moves, rights);
     }
 
     /// Returns the number of moving partitions.
@@ -253,6 +279,10 @@ impl BrokerClient {
 pub fn uptime() -> Duration {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
     ORIGIN.elapsed()
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn period(partitions: usize) -> Duration {

@@ -47,8 +47,6 @@ pub struct Health {
     pub broker_addresses: watch::Sender<Vec<BrokerAddress>>,
     /// The brokers that look sick, but are not quarantined. Empty unless this node is the controller.
     pub findings: watch::Sender<Vec<Finding>>,
-    /// A warning while brokers deny the controller the offsets that reveal a sick broker.
-    pub probe_denial: watch::Sender<Option<String>>,
     observations: Mutex<Observations>,
     /// The latest count of partition states. The lock allows one scan at a time.
     states: Arc<tokio::sync::Mutex<Option<(LogIndex, StateCounts)>>>,

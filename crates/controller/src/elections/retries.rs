@@ -11,7 +11,7 @@ use crate::backoff::Failures;
 /// A broker opens its port only after it is unfenced, so its first failures prove nothing.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(8);
 
-/// The online brokers that fail to report the log ends of offline partitions.
+/// The online brokers that cannot be asked for the log ends of offline partitions.
 #[derive(Debug, Default)]
 pub(super) struct ElectionRetries(BTreeMap<BrokerId, Asked>);
 
@@ -62,7 +62,7 @@ impl ElectionRetries {
 
     /// Ends the round, and returns the brokers that are no longer worth waiting for.
     pub(super) fn finish(&mut self, found: &Found, now: Duration) -> BTreeSet<BrokerId> {
-        // A broker with many partitions can time out, and still make progress in every round.
+        // A broker can close every connection, and still make progress on each.
         let responsive: BTreeSet<BrokerId> = found.ends.iter().map(|(id, ..)| *id).collect();
         let mut unreachable = BTreeSet::new();
         for (id, asked) in &mut self.0 {

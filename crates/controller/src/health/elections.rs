@@ -5,14 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use dmq_api::rest::broker_health::FindingKind::{Elections, UncleanElection};
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_kafka::client::{ClientError, advice};
+use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::longest_log::{self, candidates};
-use dmq_metadata::{BrokerId, FeatureLevel, Image};
+use dmq_metadata::{BrokerId, FeatureLevel, Image, TopicName};
 
 use super::HealthObservations;
 use super::wording::{Wording, named};
 
 const PREVIEW: &str = "partitions elect --unclean --all --dry-run";
 const HELP: &str = "partitions elect --help";
+
+/// How many topics a finding names for each right.
+pub const NAMED_TOPICS_MAX: usize = 20;
+
+/// The topics on which each right is denied. One more than [`NAMED_TOPICS_MAX`] stands for the rest.
+pub type DeniedRights = BTreeMap<AclOperation, BTreeSet<TopicName>>;
 
 /// What the controller knows about its connection to the Kafka brokers.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +29,10 @@ pub struct BrokerConnection {
     pub is_automatic: bool,
     /// Why the latest request for a broker's log ends failed.
     pub log_end_errors: BTreeMap<BrokerId, String>,
+    /// The rights that a comparison of logs needs, and that each broker denies.
+    pub denied: BTreeMap<BrokerId, DeniedRights>,
+    /// The brokers on which the test of those rights has not finished in time.
+    pub untested: BTreeSet<BrokerId>,
     /// The brokers whose responses count although they have denied the check of their ID.
     pub unconfirmed: BTreeSet<BrokerId>,
 }
@@ -75,7 +86,9 @@ pub(super) fn assess(health: &mut BrokerHealth, seen: &HealthObservations<'_>) {
     health
         .warnings
         .extend(uncompared(image, seen.connection.state));
+    health.warnings.extend(denied(&seen.connection.denied));
     health.warnings.extend(failing(&seen.connection));
+    health.warnings.extend(untested(&seen.connection.untested));
     health
         .warnings
         .extend(unconfirmed(&seen.connection.unconfirmed));
@@ -118,6 +131,48 @@ fn failing(connection: &BrokerConnection) -> Option<BrokerProblem> {
                   enables the TLS and SASL keys, and `kafka.brokers.connect: false` turns the \
                   connection off";
     Some(finding.with_advice_after(". ", advice))
+}
+
+fn denied(by_broker: &BTreeMap<BrokerId, DeniedRights>) -> Option<BrokerProblem> {
+    let mut all = BTreeMap::<AclOperation, BTreeSet<&str>>::new();
+    for (operation, topics) in by_broker.values().flatten() {
+        let names = topics.iter().map(TopicName::as_str);
+        all.entry(*operation).or_default().extend(names);
+    }
+    let describe = |(operation, topics): (&AclOperation, &BTreeSet<&str>)| {
+        let names: Vec<&str> = topics.iter().copied().take(NAMED_TOPICS_MAX).collect();
+        let names = names.join(", ");
+        match topics.len() {
+            1 => format!("{operation} is denied on topic {names}"),
+            ..=NAMED_TOPICS_MAX => format!("{operation} is denied on topics {names}"),
+            _ => format!("{operation} is denied on topics {names} and more"),
+        }
+    };
+    let mut details: Vec<String> = all.iter().map(describe).collect();
+    if all.contains_key(&AclOperation::Describe) {
+        details.push("without DESCRIBE, stalled replication is also detected late".to_owned());
+    }
+    let brokers = named(&by_broker.keys().copied().collect());
+    let summary = format!(
+        "the controller lacks the rights to get log ends from {brokers}, which unclean elections need"
+    );
+    (!all.is_empty()).then(|| {
+        Elections
+            .finding(summary, HELP)
+            .with_detail_after(": ", &details.join("; "))
+            .with_advice(&advice::grant_on_topics())
+    })
+}
+
+fn untested(brokers: &BTreeSet<BrokerId>) -> Option<BrokerProblem> {
+    (!brokers.is_empty()).then(|| {
+        let summary = format!(
+            "the controller is still testing whether it can get all log ends from {}, which unclean \
+             elections need",
+            named(brokers)
+        );
+        Elections.finding(summary, HELP).with_advice("check again")
+    })
 }
 
 fn unconfirmed(brokers: &BTreeSet<BrokerId>) -> Option<BrokerProblem> {
@@ -167,6 +222,33 @@ fn waiting(image: &Image, starting: &[BrokerId]) -> Option<BrokerProblem> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn denial_names_every_right_and_the_topics_of_all_brokers() {
+        let topics = |names: &[&str]| names.iter().map(|name| name.parse().unwrap()).collect();
+        let first = [(AclOperation::Read, topics(&["b"]))];
+        let second = [
+            (AclOperation::Read, topics(&["a", "b"])),
+            (AclOperation::Describe, topics(&["a"])),
+        ];
+        let mut all = BTreeMap::from([(BrokerId(1), first.into()), (BrokerId(2), second.into())]);
+        let message = denied(&all).unwrap().message;
+        let rights = "READ is denied on topics a, b; DESCRIBE is denied on topic a;";
+        assert!(
+            message.contains("brokers 1, 2") && message.contains(rights),
+            "{message}"
+        );
+
+        let many = (0..=NAMED_TOPICS_MAX).map(|number| format!("t{number}").parse().unwrap());
+        all.insert(BrokerId(3), [(AclOperation::Read, many.collect())].into());
+        assert!(
+            denied(&all)
+                .unwrap()
+                .message
+                .contains(" and more; DESCRIBE")
+        );
+        assert_eq!(denied(&BTreeMap::new()), None);
+    }
 
     #[test]
     fn failing_brokers_get_advice_only_if_the_listener_is_automatic() {

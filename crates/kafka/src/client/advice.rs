@@ -3,7 +3,6 @@
 //! With `allow.everyone.if.no.acl.found`, a resource's first ACL locks everyone else out of it. That
 //! setting is in the brokers' files, which the controller cannot see, so advice must hold either way.
 
-use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::{Image, Listener};
 
 use super::discovery::with_protocol;
@@ -21,12 +20,13 @@ pub(super) fn grant_on_cluster() -> String {
     )
 }
 
-/// Returns the fix for a denial on a topic. Other topics may still be open.
-pub fn grant_on_topics(operation: AclOperation) -> String {
+/// Returns the fix for any denial on a topic, so that one grant is enough. Other topics may still be
+/// open.
+pub fn grant_on_topics() -> String {
     format!(
-        "if {OPEN_BROKERS}, allow the nodes' principal {operation} only on the topics and prefixes \
-         that already have ACLs, because an ACL on any other locks its clients out. Otherwise, \
-         allow it {operation} on all topics. {NOT_ANONYMOUS}"
+        "if {OPEN_BROKERS}, allow the nodes' principal READ only on the topics and prefixes that \
+         already have ACLs, because an ACL on any other locks its clients out. Otherwise, allow it \
+         READ on all topics. READ includes DESCRIBE, unless an ACL denies that. {NOT_ANONYMOUS}"
     )
 }
 

@@ -11,9 +11,11 @@
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::longest_log::{LogEnd, Question};
-use dmq_metadata::{LeaderEpoch, Partition, PartitionKey, TopicId};
+use dmq_metadata::{Image, LeaderEpoch, Partition, PartitionKey, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -30,8 +32,16 @@ const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
 const CONSUMER: BrokerId = BrokerId(-1);
 const LATEST: i64 = -1;
 const NO_SESSION: i32 = -1;
-/// A response that exceeds the whole quota is throttled however long the client waits.
-const THROTTLED_FETCHES_MAX: u32 = 3;
+/// The pauses after throttled fetches. A throttled fetch counts against the request quota too, so the
+/// last pause outlasts the 11 s over which a broker measures its quotas by default.
+const BACKOFFS: [Duration; 4] = [
+    Duration::ZERO,
+    Duration::from_secs(1),
+    Duration::from_secs(5),
+    Duration::from_secs(12),
+];
+/// A fetch that is throttled after the longest pause exceeds the whole quota, and shrinks this much.
+const SHRINK_FACTOR: usize = 4;
 const DIVERGING_EPOCH_TAG: usize = 0;
 /// What follows the offsets of a fetched partition: the aborted transactions, the preferred replica
 /// and the records.
@@ -41,18 +51,26 @@ const FETCHED: [Field; 3] = [
     Field::Text,
 ];
 
-/// The exchanges with one broker about a batch of partitions. Each request covers all that are left.
+/// The exchanges with one broker about a batch of partitions. Each request covers all that are
+/// left, unless a quota does not allow that.
 #[derive(Debug, Default)]
 pub struct Inquiry {
     /// Lacks the partitions that the broker has not loaded at the current leader epoch, or denied.
     pub ends: Vec<(Question, LogEnd)>,
-    /// The topics for which the broker denied a request.
-    pub denied: BTreeSet<TopicId>,
+    /// The rights that the broker denied on each topic.
+    pub denied: BTreeMap<TopicId, BTreeSet<AclOperation>>,
+    /// The searches that the next request covers.
     open: BTreeMap<String, BTreeMap<i32, Search>>,
+    /// The searches that do not fit into the next fetch.
+    deferred: Vec<(String, Search)>,
+    denied_searches: Vec<(String, Search)>,
+    /// How many partitions a fetch may have, once a larger one has exceeded a quota.
+    fetch_max: Option<usize>,
     wants_high_watermarks: bool,
+    tests_rights: bool,
     has_offsets: bool,
     /// How many fetches in a row the broker has throttled.
-    throttled_fetches: u32,
+    throttled_fetches: usize,
 }
 
 #[derive(Debug)]
@@ -60,7 +78,6 @@ struct Search {
     question: Question,
     /// The broker must have this one, which proves that it has stopped appending and truncating.
     leader_epoch: i32,
-    has_leader: bool,
     offset: u64,
     /// The last record's epoch is at least `floor`, and below `ceiling`.
     floor: Option<u32>,
@@ -84,7 +101,6 @@ impl Inquiry {
             let search = Search {
                 question: key.into(),
                 leader_epoch: leader_epoch.0.cast_signed(),
-                has_leader: false,
                 offset: 0,
                 floor: None,
                 ceiling: 0,
@@ -95,15 +111,30 @@ impl Inquiry {
         inquiry
     }
 
+    /// Sends both requests of a comparison once for each partition, whatever the first one returns,
+    /// to find all the rights that are missing. It reports no log ends. A broker checks rights
+    /// first, so it need not have loaded the partitions.
+    pub fn of_rights(image: &Image, keys: &[PartitionKey]) -> Self {
+        let mut inquiry = Self {
+            tests_rights: true,
+            ..Self::default()
+        };
+        for &(topic, id) in keys {
+            if let Some((topic, row)) = image.topic_by_id(topic).zip(image.partition(topic, id)) {
+                inquiry.add(topic.name.as_str(), row, None);
+            }
+        }
+        inquiry
+    }
+
     /// Adds a partition before the first request. One that has a leader can have records of the
-    /// current epoch. It gets a `Fetch` even if it is empty, so that it tests the rights.
+    /// current epoch.
     pub fn add(&mut self, topic: &str, partition: &Partition, up_to: Option<LeaderEpoch>) {
         let key = partition.key();
         let has_leader = partition.leader.is_some();
         let search = Search {
             question: Question { key, up_to },
             leader_epoch: partition.leader_epoch.0.cast_signed(),
-            has_leader,
             offset: 0,
             floor: None,
             ceiling: partition.leader_epoch.0 + u32::from(has_leader),
@@ -128,13 +159,20 @@ impl Inquiry {
         let is_fetch = std::mem::replace(&mut self.has_offsets, true);
         let mut reader = topics(response, is_fetch)?;
         let count = reader.varint()?.saturating_sub(1);
-        // A quota empties the response. The broker itself delays the retry for as long as it needs.
+        // A quota empties the response.
         if is_fetch && count == 0 {
             self.throttled_fetches += 1;
-            let may_retry = self.throttled_fetches < THROTTLED_FETCHES_MAX;
-            return may_retry.then_some(()).ok_or(ClientError::Throttled);
+            if self.is_starved() {
+                self.shrink();
+            }
+            return Ok(());
         }
         self.throttled_fetches = 0;
+        let right = if is_fetch {
+            AclOperation::Read
+        } else {
+            AclOperation::Describe
+        };
         let mut asked = std::mem::take(&mut self.open);
         for _ in 0..count {
             let topic = str::from_utf8(reader.text()?).map_err(|_| ClientError::Malformed)?;
@@ -148,20 +186,64 @@ impl Inquiry {
                 } else {
                     search.read_offset(error, &mut reader)?
                 };
-                if error == Some(ResponseError::TopicAuthorizationFailed) {
-                    self.denied.insert(search.question.key.0);
-                } else if has_advanced {
+                let is_denied = error == Some(ResponseError::TopicAuthorizationFailed);
+                let topic_id = search.question.key.0;
+                if is_denied {
+                    self.denied.entry(topic_id).or_default().insert(right);
+                }
+                if self.tests_rights && !is_fetch {
+                    self.keep(topic, search);
+                } else if self.denied.contains_key(&topic_id) {
+                    self.denied_searches.push((topic.to_owned(), search));
+                } else if has_advanced && !self.tests_rights {
                     self.continue_with(topic, search);
                 }
             }
             reader.skip(&TAGS)?;
         }
+        self.refill();
         Ok(())
     }
 
-    /// Whether a quota has kept the broker from serving the latest request.
-    pub fn is_throttled(&self) -> bool {
-        self.throttled_fetches > 0
+    /// Returns how long to wait before the next request. It is zero unless that is a retry of a
+    /// throttled one.
+    pub fn backoff(&self) -> Duration {
+        BACKOFFS[self.throttled_fetches.min(BACKOFFS.len() - 1)]
+    }
+
+    /// Whether the latest fetch was throttled although it followed the longest backoff.
+    pub fn is_starved(&self) -> bool {
+        self.throttled_fetches >= BACKOFFS.len()
+    }
+
+    /// Reopens the denied partitions of a complete inquiry, for a connection with other rights.
+    pub fn retry_denied(&mut self) {
+        self.denied.clear();
+        self.has_offsets = false;
+        for (topic, search) in std::mem::take(&mut self.denied_searches) {
+            self.keep(&topic, search);
+        }
+    }
+
+    fn shrink(&mut self) {
+        self.fetch_max = Some(self.open_count().div_ceil(SHRINK_FACTOR));
+        for (topic, searches) in std::mem::take(&mut self.open) {
+            let searches = searches.into_values().map(|search| (topic.clone(), search));
+            self.deferred.extend(searches);
+        }
+        self.refill();
+    }
+
+    fn refill(&mut self) {
+        let room = (self.fetch_max).map_or(0, |max| max.saturating_sub(self.open_count()));
+        let first = self.deferred.len().saturating_sub(room);
+        for (topic, search) in self.deferred.split_off(first) {
+            self.keep(&topic, search);
+        }
+    }
+
+    fn open_count(&self) -> usize {
+        self.open.values().map(BTreeMap::len).sum()
     }
 
     fn continue_with(&mut self, topic: &str, search: Search) {
@@ -263,7 +345,7 @@ impl Search {
         };
         self.offset = offset;
         if offset == 0 {
-            self.ceiling = u32::from(self.has_leader);
+            self.ceiling = 0;
         }
         Ok(true)
     }

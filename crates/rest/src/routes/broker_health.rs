@@ -1,12 +1,14 @@
 //! Gathers the observations for the verdict on the brokers, their partitions and the jobs.
 
+use std::collections::BTreeSet;
+
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::jobs::Job;
 use dmq_api::rest::query::ReadQuery;
 use dmq_controller::health::{self, BrokerConnection, ConnectionState, HealthObservations};
-use dmq_metadata::{Image, StateCounts};
+use dmq_metadata::{BrokerId, Image, StateCounts};
 use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::ids::now;
 use utoipa_axum::routes;
@@ -32,11 +34,28 @@ async fn get_broker_health(
     State(app): State<App>,
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
-    let view = app.handle.read(freshness(&query)?).await?;
+    let request = freshness(&query)?;
+    let is_linearizable = request.linearizable;
+    let view = app.handle.read(request).await?;
+    let untested = test_rights(&app, &view.image, is_linearizable).await;
     scan(view, move |image| {
-        assess(&app, image, &jobs::rows(&app, image), None)
+        assess(&app, image, &jobs::rows(&app, image), None, untested)
     })
     .await
+}
+
+/// Returns the brokers on which the rights are still being tested. Only a linearizable read waits
+/// for that test, because clients that poll have short timeouts.
+pub(super) async fn test_rights(
+    app: &App,
+    image: &Image,
+    is_linearizable: bool,
+) -> BTreeSet<BrokerId> {
+    if is_linearizable {
+        app.brokers.test_rights(image).await
+    } else {
+        BTreeSet::new()
+    }
 }
 
 /// `counts` saves a scan of all partitions.
@@ -45,34 +64,42 @@ pub(super) fn assess(
     image: &Image,
     jobs: &[Job],
     counts: Option<StateCounts>,
+    untested: BTreeSet<BrokerId>,
 ) -> BrokerHealth {
     // A borrow blocks the controller's updates, so it must not last for the whole assessment.
     let suspects = app.health.findings.borrow().clone();
-    let probe_denial = app.health.probe_denial.borrow().clone();
     let copies = app.brokers.latest_copies();
     health::assess_brokers(&HealthObservations {
         now: now(),
         image,
         status: &app.handle.status(),
         counts: counts.unwrap_or_else(|| image.count_states(image.partitions())),
-        connection: connection(&app.brokers, image),
+        connection: connection(&app.brokers, image, untested),
         shortfalls: copies.shortfalls(image),
         sizes: copies.sizes,
         suspects,
-        probe_denial,
         jobs,
     })
 }
 
-fn connection(client: &BrokerClient, image: &Image) -> BrokerConnection {
+fn connection(
+    client: &BrokerClient,
+    image: &Image,
+    untested: BTreeSet<BrokerId>,
+) -> BrokerConnection {
     let errors = image
         .brokers()
         .filter_map(|it| Some((it.id, client.log_end_error(it)?)));
+    let denied = image
+        .brokers()
+        .filter_map(|broker| Some((broker.id, client.denied_rights(broker)?)));
     let unconfirmed = image.brokers().filter(|it| client.is_unconfirmed(it));
     BrokerConnection {
         state: connection_state(client, image),
         is_automatic: client.is_automatic(),
         log_end_errors: errors.collect(),
+        denied: denied.collect(),
+        untested,
         unconfirmed: unconfirmed.map(|it| it.id).collect(),
     }
 }

@@ -38,11 +38,12 @@ async fn get_health(
     let is_linearizable = request.linearizable;
     let (brokers, notes) = match app.handle.read(request).await.map_err(ApiError::from) {
         Ok(view) => {
+            let untested = broker_health::test_rights(&app, &view.image, is_linearizable).await;
             let counts = app.health.partition_states(Arc::clone(&view)).await;
             let app = app.clone();
             let scan = on_scan_thread(move || {
                 let jobs = jobs::rows(&app, &view.image);
-                let brokers = broker_health::assess(&app, &view.image, &jobs, counts);
+                let brokers = broker_health::assess(&app, &view.image, &jobs, counts, untested);
                 (brokers, health::notes(jobs, &view.image))
             });
             scan.await?

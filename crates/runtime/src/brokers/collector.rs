@@ -4,7 +4,7 @@
 //! Callers that queue behind a request share the next one.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use dmq_controller::backoff::Failures;
@@ -14,7 +14,7 @@ use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinHandle;
 
 use super::source::{Connection, Question, Source};
-use super::{Report, Snapshot, uptime};
+use super::{Report, Snapshot, lock, uptime};
 
 const NOT_CONTROLLER: &str =
     "only the controller has them, and this node could not forward the request to it";
@@ -286,10 +286,6 @@ impl State {
         let failed = self.latest(scope).failure.as_ref().map(|(_, took)| *took);
         waiting.max(failed).unwrap_or_default()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use uuid::Uuid;
 use crate::config::BrokersConfig;
 
 const TOPIC: TopicId = TopicId(Uuid::from_u128(100));
+pub(super) const TOPIC_AUTHORIZATION_FAILED: u8 = 29;
 pub(super) const VERSIONS: &[u8] = b"\0\0\0\x12\0\0\0\0\0\x01\0\x23\0\x01\0\x05";
 
 pub(super) fn config(listener: Option<&str>) -> BrokersConfig {
@@ -26,6 +27,25 @@ pub(super) fn config(listener: Option<&str>) -> BrokersConfig {
         tls: None,
         login: None,
     }
+}
+
+/// Registers a broker with a socket on which the test responds.
+pub(super) async fn listen(cluster: &mut Cluster, id: u32) -> TcpListener {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    cluster.register_at(id, listener.local_addr().unwrap().port());
+    listener
+}
+
+/// Returns a response to `ListOffsets` for the first partition.
+pub(super) fn listed(offset: u64, error: u8) -> Vec<u8> {
+    let start: &[u8] = b"\0\0\0\x02\0\0\0\0\0\x02\x07orders\x02\0\0\0\0";
+    [start, &[0, error], &[0; 8], &offset.to_be_bytes(), &[0; 7]].concat()
+}
+
+/// Returns a response to `Fetch` that has only an error code for the first partition.
+pub(super) fn fetched(error: u8) -> Vec<u8> {
+    let topic: &[u8] = b"\x02\x07orders\x02\0\0\0\0";
+    [&[0, 0, 0, 1][..], &[0; 11], topic, &[0, error], &[0; 33]].concat()
 }
 
 /// Accepts a connection as a broker that confirms its identity.
@@ -85,11 +105,15 @@ impl Cluster {
             listeners: vec![listener],
             ..kafka_broker(id)
         }));
-        self.commit(Command::UnfenceBroker(session(&self.image, id)));
+        self.unfence(id);
     }
 
     pub(super) fn fence(&mut self, id: u32) {
         self.commit(Command::FenceBroker(session(&self.image, id)));
+    }
+
+    pub(super) fn unfence(&mut self, id: u32) {
+        self.commit(Command::UnfenceBroker(session(&self.image, id)));
     }
 
     pub(super) fn partition(&self, number: u32) -> &Partition {

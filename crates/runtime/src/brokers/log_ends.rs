@@ -1,30 +1,69 @@
 //! Asks brokers where their logs end, and remembers why that failed.
+//!
+//! Each broker is asked on a task of its own. That of a slow or throttled broker outlives its round,
+//! so it loses no progress and delays no other broker's elections.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::mem;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use dmq_controller::elections::{ConnectionSettings, Found, Questions};
+use dmq_controller::elections::{ConnectionSettings, Found, Questions, SHORT_WAIT};
 use dmq_kafka::client::advice::grant_on_topics;
-use dmq_kafka::client::discovery;
 use dmq_kafka::client::log_ends::Inquiry;
-use dmq_metadata::kafka::AclOperation;
-use dmq_metadata::longest_log::Question;
-use dmq_metadata::{Broker, BrokerEpoch, BrokerId, ClusterId, Image, TopicId};
+use dmq_kafka::client::{ClientError, discovery};
+use dmq_metadata::longest_log::{LogEnd, Question};
+use dmq_metadata::{Broker, BrokerEpoch, BrokerId, ClusterId, Image, LeaderEpoch, TopicId};
 use futures::future::join_all;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
-use super::client::Client;
+use super::client::{Client, TIMED_OUT};
+use super::{lock, uptime};
 use crate::config::BrokersConfig;
 
 /// Bounds how long one request occupies a broker's handler thread.
-const BATCH_PARTITIONS: usize = 1_000;
-
-type Errors = BTreeMap<BrokerId, (BrokerEpoch, String)>;
+pub(super) const BATCH_PARTITIONS: usize = 1_000;
+/// The timeout of a request doubles up to this while a broker is slow.
+const TIMEOUT_MAX: Duration = Duration::from_mins(1);
 
 pub(crate) struct LogEndClient {
     pub(crate) interval: Duration,
     pub(super) client: Client,
-    errors: Mutex<Errors>,
+    errors: Mutex<BTreeMap<BrokerId, (BrokerEpoch, String)>>,
+    /// Until when an election needs the whole quota that a broker allows the controller.
+    reserved_until: Mutex<BTreeMap<BrokerId, Duration>>,
+}
+
+/// The requests that one caller's earlier rounds have left running. Dropping it cancels them.
+#[derive(Default)]
+pub(crate) struct InFlight(BTreeMap<BrokerId, Requests>);
+
+struct Requests {
+    broker_epoch: BrokerEpoch,
+    /// The questions about offline partitions. Only their responses stay true after the round.
+    lasting: BTreeMap<Question, LeaderEpoch>,
+    progress: watch::Sender<Progress>,
+    _task: JoinSet<()>,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// What no round has collected yet.
+    ends: Vec<(Question, LogEnd)>,
+    denied: BTreeSet<TopicId>,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    Asking,
+    /// Still asking, but rounds no longer wait for that.
+    Slow,
+    Done,
+    Failed,
 }
 
 impl LogEndClient {
@@ -33,6 +72,7 @@ impl LogEndClient {
             interval: config.interval,
             client: Client::new(config, cluster),
             errors: Mutex::default(),
+            reserved_until: Mutex::default(),
         }
     }
 
@@ -54,88 +94,190 @@ impl LogEndClient {
         }
     }
 
-    /// Asks all brokers at once, and returns what they have reported within `wait`.
-    pub(crate) async fn ask(&self, image: &Image, questions: Questions, wait: Duration) -> Found {
-        let mut requests = Vec::new();
-        for (id, keys) in questions {
-            if let Some(broker) = image.broker(id) {
-                requests.push(self.ask_broker(image, broker, keys, wait));
-            }
-        }
+    /// Asks all brokers at once, and returns what they have reported within `wait`, or since the
+    /// last round. A broker that is still busy gets its new questions in a later round.
+    pub(crate) async fn ask(
+        self: &Arc<Self>,
+        image: &Image,
+        questions: Questions,
+        wait: Duration,
+        in_flight: &mut InFlight,
+    ) -> Found {
+        let mut earlier = mem::take(&mut in_flight.0);
+        let asked = questions.into_iter().filter_map(|(id, questions)| {
+            let broker = image.broker(id)?;
+            Some(self.ask_broker(image, broker, questions, wait, earlier.remove(&id)))
+        });
         let mut all = Found::default();
-        for found in join_all(requests).await {
+        for (found, unfinished) in join_all(asked).await {
             all.ends.extend(found.ends);
             all.denied.extend(found.denied);
             all.failed.extend(found.failed);
+            in_flight.0.extend(unfinished);
         }
         all
     }
 
     /// Drops the errors of the brokers that are no longer asked.
-    pub(crate) fn forget_others(&self, questions: &Questions) {
-        self.errors().retain(|id, _| questions.contains_key(id));
+    pub(super) fn retain_errors(&self, is_asked: impl Fn(BrokerId) -> bool) {
+        lock(&self.errors).retain(|id, _| is_asked(*id));
     }
 
     pub(super) fn error(&self, broker: &Broker) -> Option<String> {
-        let errors = self.errors();
+        let errors = lock(&self.errors);
         let (epoch, error) = errors.get(&broker.id)?;
         (broker.is_active() && *epoch == broker.epoch).then(|| error.clone())
     }
 
-    async fn ask_broker(
-        &self,
-        image: &Image,
-        broker: &Broker,
-        keys: Vec<Question>,
-        wait: Duration,
-    ) -> Found {
-        let mut inquiries = Vec::new();
-        for batch in keys.chunks(BATCH_PARTITIONS) {
-            inquiries.push(inquiry(image, batch));
-            tokio::task::yield_now().await;
-        }
-        // A connection of its own, so that no other request delays an election.
-        let outcome = self
-            .client
-            .inquire(broker, &mut None, &mut inquiries, wait)
-            .await;
-        let denied: BTreeSet<TopicId> = inquiries
-            .iter()
-            .flat_map(|it| &it.denied)
-            .copied()
-            .collect();
-        let topic = denied.first().and_then(|id| image.topic_by_id(*id));
-        let denial = topic.map(|topic| {
-            let fix = grant_on_topics(AclOperation::Read);
-            format!("the broker denied access to topic {}; {fix}", topic.name)
-        });
-        let error = denial.or(outcome.err());
-        let failed = error.iter().map(|_| broker.id).collect();
-        self.record(broker, error);
-        let ends = inquiries.into_iter().flat_map(|it| it.ends);
-        let ends = ends.map(|(key, end)| (broker.id, key, end)).collect();
-        Found {
-            ends,
-            denied,
-            failed,
-        }
+    /// Whether periodic requests must pause, because they would keep an election's throttled.
+    pub(super) fn is_reserved(&self, broker: BrokerId) -> bool {
+        let reserved = lock(&self.reserved_until);
+        reserved.get(&broker).is_some_and(|until| uptime() < *until)
     }
 
-    fn record(&self, broker: &Broker, error: Option<String>) {
+    pub(super) fn record(&self, broker: &Broker, error: Option<String>) {
         let Some(error) = error else {
-            self.errors().remove(&broker.id);
+            lock(&self.errors).remove(&broker.id);
             return;
         };
         if self.error(broker).as_ref() != Some(&error) {
             let broker = broker.id.0;
             tracing::warn!(broker, %error, "failed to get log ends from a Kafka broker");
         }
-        self.errors().insert(broker.id, (broker.epoch, error));
+        lock(&self.errors).insert(broker.id, (broker.epoch, error));
     }
 
-    fn errors(&self) -> MutexGuard<'_, Errors> {
-        self.errors.lock().unwrap_or_else(PoisonError::into_inner)
+    async fn ask_broker(
+        self: &Arc<Self>,
+        image: &Image,
+        broker: &Arc<Broker>,
+        questions: Vec<Question>,
+        wait: Duration,
+        earlier: Option<Requests>,
+    ) -> (Found, Option<(BrokerId, Requests)>) {
+        let lasting = lasting(image, &questions);
+        let is_current = |requests: &Requests, question: &Question| {
+            let asked_at = requests.lasting.get(question);
+            asked_at.is_some() && asked_at == lasting.get(question)
+        };
+        let earlier = earlier.filter(|requests| {
+            requests.broker_epoch == broker.epoch
+                && lasting.keys().any(|it| is_current(requests, it))
+        });
+        let is_new = earlier.is_none();
+        let requests =
+            earlier.unwrap_or_else(|| self.start(image, broker, questions, lasting.clone()));
+        let mut updates = requests.progress.subscribe();
+        let settled = updates.wait_for(|progress| progress.stage != Stage::Asking);
+        let is_late = timeout(wait, settled).await.is_err();
+        if is_late && self.error(broker).is_none() {
+            self.record(broker, Some(TIMED_OUT.to_owned()));
+        }
+        let mut found = Found::default();
+        let mut stage = Stage::Slow;
+        requests.progress.send_modify(|progress| {
+            if progress.stage == Stage::Asking {
+                progress.stage = Stage::Slow;
+            }
+            stage = progress.stage;
+            let ends = mem::take(&mut progress.ends).into_iter();
+            let ends = ends.filter(|(question, _)| is_new || is_current(&requests, question));
+            found.ends = ends.map(|(it, end)| (broker.id, it, end)).collect();
+            found.denied.clone_from(&progress.denied);
+        });
+        if stage == Stage::Failed {
+            found.failed.insert(broker.id);
+        }
+        (
+            found,
+            (stage == Stage::Slow).then_some((broker.id, requests)),
+        )
     }
+
+    fn start(
+        self: &Arc<Self>,
+        image: &Image,
+        broker: &Arc<Broker>,
+        questions: Vec<Question>,
+        lasting: BTreeMap<Question, LeaderEpoch>,
+    ) -> Requests {
+        let progress = watch::Sender::new(Progress::default());
+        let mut task = JoinSet::new();
+        task.spawn({
+            let client = Arc::clone(self);
+            let image = image.clone();
+            let broker = Arc::clone(broker);
+            let progress = progress.clone();
+            async move {
+                let outcome = client.search(&image, &broker, &questions, &progress).await;
+                let stage = outcome.as_ref().map_or(Stage::Failed, |()| Stage::Done);
+                let denial = denial(&image, &progress.borrow().denied);
+                client.record(&broker, outcome.err().or(denial));
+                progress.send_modify(|progress| progress.stage = stage);
+            }
+        });
+        Requests {
+            broker_epoch: broker.epoch,
+            lasting,
+            progress,
+            _task: task,
+        }
+    }
+
+    /// Never gives up on a broker that is merely slow. The election decides how long that may take.
+    async fn search(
+        &self,
+        image: &Image,
+        broker: &Broker,
+        questions: &[Question],
+        progress: &watch::Sender<Progress>,
+    ) -> Result<(), String> {
+        let report_slow = |reason: String| {
+            self.record(broker, Some(reason));
+            progress.send_modify(|progress| progress.stage = Stage::Slow);
+        };
+        let publish = |inquiry: &mut Inquiry| {
+            progress.send_modify(|progress| progress.ends.append(&mut inquiry.ends));
+            if inquiry.backoff() >= SHORT_WAIT {
+                let until = uptime() + inquiry.backoff() + SHORT_WAIT;
+                lock(&self.reserved_until).insert(broker.id, until);
+                report_slow(ClientError::Throttled.to_string());
+            }
+            Ok(())
+        };
+        // A connection of its own, so that no other request delays an election.
+        let mut connection = None;
+        let mut timeout = SHORT_WAIT;
+        for batch in questions.chunks(BATCH_PARTITIONS) {
+            let mut inquiry = inquiry(image, batch);
+            while let Err(error) = (self.client)
+                .inquire(broker, &mut connection, &mut inquiry, timeout, &publish)
+                .await
+            {
+                if !error.is_slow {
+                    return Err(error.reason);
+                }
+                report_slow(error.reason);
+                timeout = TIMEOUT_MAX.min(timeout * 2);
+            }
+            progress.send_modify(|progress| progress.denied.extend(inquiry.denied.keys()));
+        }
+        Ok(())
+    }
+}
+
+fn lasting(image: &Image, questions: &[Question]) -> BTreeMap<Question, LeaderEpoch> {
+    let with_epoch = |question: &Question| {
+        let partition = image.partition(question.key.0, question.key.1)?;
+        (partition.leader.is_none()).then_some((*question, partition.leader_epoch))
+    };
+    questions.iter().filter_map(with_epoch).collect()
+}
+
+fn denial(image: &Image, denied: &BTreeSet<TopicId>) -> Option<String> {
+    let topic = &image.topic_by_id(*denied.first()?)?.name;
+    let fix = grant_on_topics();
+    Some(format!("the broker denied access to topic {topic}; {fix}"))
 }
 
 fn inquiry(image: &Image, questions: &[Question]) -> Inquiry {
@@ -148,3 +290,6 @@ fn inquiry(image: &Image, questions: &[Question]) -> Inquiry {
     }
     inquiry
 }
+
+#[cfg(test)]
+mod tests;

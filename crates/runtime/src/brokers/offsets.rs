@@ -3,19 +3,18 @@
 //! Each broker has one connection, and a task while it is asked, so one that hangs delays nothing.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use dmq_controller::elections::SHORT_WAIT;
 use dmq_controller::stalls::{Mark, Question, Reading};
-use dmq_kafka::client::advice::grant_on_topics;
 use dmq_kafka::client::log_ends::Inquiry;
-use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::longest_log::LogEnd;
 use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Image, LeaderEpoch, PartitionKey, TopicId};
 use tokio::task::JoinSet;
 
 use super::source::Connection;
-use super::{LogEndClient, TIMEOUT, uptime};
+use super::{LogEndClient, lock, uptime};
 
 /// Each failure in a row adds this to the backoff. The first has none, because a broker closes idle
 /// connections, and those whose SASL session has expired.
@@ -56,7 +55,8 @@ impl OffsetProbes {
         }
     }
 
-    /// Returns at once. Drops the questions for brokers that are still busy with earlier ones.
+    /// Returns at once. Drops the questions for brokers that are still busy with earlier ones, and
+    /// for those whose quota an election needs.
     pub(crate) fn ask(&mut self, image: &Image, questions: Vec<Question>) {
         while self.tasks.try_join_next().is_some() {}
         self.links
@@ -74,6 +74,7 @@ impl OffsetProbes {
                 .push((question, inquiry));
         }
         drop(responses);
+        by_broker.retain(|id, _| !self.client.is_reserved(*id));
         for (id, asked) in by_broker {
             let Some(broker) = image.broker(id).cloned() else {
                 continue;
@@ -91,21 +92,6 @@ impl OffsetProbes {
     pub(crate) fn take_readings(&self) -> Vec<Reading> {
         std::mem::take(&mut lock(&self.responses).readings)
     }
-
-    /// Returns a warning while brokers deny the offsets of any topic.
-    pub(crate) fn denial(&self, image: &Image) -> Option<String> {
-        let responses = lock(&self.responses);
-        let topic = responses
-            .denied
-            .keys()
-            .find_map(|id| image.topic_by_id(*id))?;
-        Some(format!(
-            "stalled replication of topic {} would be detected late, because a broker denied \
-             ListOffsets; {}",
-            topic.name,
-            grant_on_topics(AclOperation::Describe)
-        ))
-    }
 }
 
 impl Link {
@@ -117,10 +103,13 @@ impl Link {
         responses: &Mutex<Responses>,
     ) {
         for (question, mut inquiry) in asked {
-            let (kept, one) = (&mut self.connection, std::slice::from_mut(&mut inquiry));
-            if let Err(error) = log_ends.client.inquire(broker, kept, one, TIMEOUT).await {
+            let kept = &mut self.connection;
+            let asked =
+                (log_ends.client).inquire(broker, kept, &mut inquiry, SHORT_WAIT, &|_| Ok(()));
+            if let Err(error) = asked.await {
                 // The periodic requests for sizes and log ends report a failure that lasts.
                 let broker = broker.id.0;
+                let error = error.reason;
                 tracing::debug!(broker, error, "failed to get offsets from a Kafka broker");
                 tokio::time::sleep(self.backoff).await;
                 self.backoff = (self.backoff + BACKOFF_STEP).min(BACKOFF_MAX);
@@ -155,7 +144,7 @@ impl Responses {
         self.denied.extend(
             inquiry
                 .denied
-                .iter()
+                .keys()
                 .map(|topic| (*topic, at + retry_after)),
         );
         let offset = |&(key, epoch): &(PartitionKey, LeaderEpoch)| {
@@ -172,10 +161,6 @@ impl Responses {
             });
         }
     }
-}
-
-fn lock(responses: &Mutex<Responses>) -> MutexGuard<'_, Responses> {
-    responses.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -1,46 +1,38 @@
 //! Runs the rounds of [`Elections`], and compares logs for the unclean elections that clients request.
 
+use std::sync::Arc;
 use std::time::Instant;
 
-use dmq_controller::elections::{BACKOFF, Elections, LogEnds, Probe, Questions, SHORT_WAIT};
+use dmq_controller::elections::{BACKOFF, Elections, LogEnds, Probe, SHORT_WAIT};
 use dmq_metadata::{Command, Election, Image, Partition, PartitionKey, UpdateLeader, longest_log};
 use tokio::time::sleep;
 
 use super::{Moment, Tenure};
-use crate::brokers::{BrokerClient, LogEndClient, TIMEOUT, blocking};
+use crate::brokers::{BrokerClient, InFlight, LogEndClient, TIMEOUT, blocking};
 use crate::handle::{Handle, HandleError};
 
 /// Runs forever, on every node.
 pub(super) async fn run(handle: Handle, brokers: BrokerClient) {
-    let client = brokers.log_ends.as_deref();
-    let rounds = async {
-        let mut elections = Elections::default();
-        loop {
-            let finished = Box::pin(round(&handle, client, elections)).await;
-            elections = finished.unwrap_or_else(|error| {
-                tracing::warn!(error, "failed to run unclean leader elections; retrying");
-                Elections::default()
-            });
-            let interval = elections.interval(&handle.view().image);
-            sleep(interval).await;
-        }
-    };
-    let probes = async {
-        if let Some(client) = client {
-            loop {
-                sleep(client.interval).await;
-                probe(&handle, client).await;
-            }
-        }
-    };
-    tokio::join!(rounds, probes);
+    let client = brokers.log_ends.as_ref();
+    let mut elections = Elections::default();
+    let mut in_flight = InFlight::default();
+    loop {
+        let finished = Box::pin(round(&handle, client, elections, &mut in_flight)).await;
+        elections = finished.unwrap_or_else(|error| {
+            tracing::warn!(error, "failed to run unclean leader elections; retrying");
+            Elections::default()
+        });
+        let interval = elections.interval(&handle.view().image);
+        sleep(interval).await;
+    }
 }
 
 /// Fails only if a decision panics.
 async fn round(
     handle: &Handle,
-    client: Option<&LogEndClient>,
+    client: Option<&Arc<LogEndClient>>,
     mut elections: Elections,
+    in_flight: &mut InFlight,
 ) -> Result<Elections, String> {
     let asked = Moment::of(handle);
     let connection = client.map(|it| it.connection(&asked.view.image));
@@ -64,7 +56,9 @@ async fn round(
     let Some(client) = client else {
         return Ok(elections);
     };
-    let found = client.ask(&asked.view.image, questions, wait).await;
+    let found = client
+        .ask(&asked.view.image, questions, wait, in_flight)
+        .await;
     let latest = Moment::of(handle);
     let finish = move || {
         (
@@ -83,20 +77,6 @@ async fn commit(tenure: Option<Tenure>, commands: Vec<Command>) {
     {
         tracing::warn!(%error, "failed to run unclean leader elections; retrying");
     }
-}
-
-/// Asks each broker about one replica, so that a missing right is reported before an outage.
-async fn probe(handle: &Handle, client: &LogEndClient) {
-    let view = handle.view();
-    let mut questions = Questions::new();
-    if Tenure::current(handle).is_some() && client.has_listener(&view.image) {
-        questions.extend(view.image.brokers().filter_map(|broker| {
-            let key = view.image.first_partition_on(broker.id)?;
-            (broker.is_active() && broker.kafka.is_some()).then(|| (broker.id, vec![key.into()]))
-        }));
-    }
-    client.forget_others(&questions);
-    client.ask(&view.image, questions, TIMEOUT).await;
 }
 
 /// Chooses the winners of the unclean elections that a client's command requests. Every front end
@@ -148,9 +128,11 @@ pub async fn log_ends(
         return Ok(ends);
     };
     let (started, mut questions) = (Instant::now(), ends.missing(image, keys));
+    let mut in_flight = InFlight::default();
     loop {
         let left = SHORT_WAIT.saturating_sub(started.elapsed());
-        for (broker, question, end) in client.ask(image, questions, left).await.ends {
+        let found = client.ask(image, questions, left, &mut in_flight).await;
+        for (broker, question, end) in found.ends {
             ends.record(image, broker, question, end);
         }
         questions = ends.missing(image, keys);

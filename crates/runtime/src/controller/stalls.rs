@@ -87,7 +87,6 @@ async fn detect(
         }
         if let Some(probes) = &mut probes {
             probes.ask(&view.image, decision.questions);
-            publisher.denial(probes.denial(&view.image));
         }
     }
 }
@@ -122,19 +121,11 @@ impl Publisher {
         self.0.findings.send_replace(findings);
         new
     }
-
-    fn denial(&self, denial: Option<String>) {
-        let before = self.0.probe_denial.send_replace(denial.clone());
-        if let (None, Some(denial)) = (before, denial) {
-            tracing::warn!("{denial}");
-        }
-    }
 }
 
 impl Drop for Publisher {
     fn drop(&mut self) {
         self.0.findings.send_replace(Vec::new());
-        self.0.probe_denial.send_replace(None);
     }
 }
 

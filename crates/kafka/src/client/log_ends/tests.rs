@@ -180,34 +180,104 @@ fn inquiry_of_offsets_never_fetches() {
     }
 }
 
-#[test]
-fn throttled_fetch_is_retried_and_then_fails() {
+fn throttled() -> Vec<u8> {
     let empty = FetchResponse::default().with_throttle_time_ms(500);
-    let empty = response::<FetchRequest>(&empty, FETCH_VERSION);
-    let [mut served, mut starved] = [inquiry(1), inquiry(1)];
-    for inquiry in [&mut served, &mut starved] {
-        inquiry.receive(&listed(7, 0)).unwrap();
-        let request = inquiry.request();
-        for _ in 1..THROTTLED_FETCHES_MAX {
-            inquiry.receive(&empty).unwrap();
-            assert_eq!(inquiry.request(), request);
-        }
-    }
-    served.receive(&fetched(Ok((0, 7)))).unwrap();
-    assert_eq!(served.ends[0].1.epoch, Some(LeaderEpoch(0)));
-    assert_eq!(starved.receive(&empty), Err(ClientError::Throttled));
-    assert!(starved.ends.is_empty());
+    response::<FetchRequest>(&empty, FETCH_VERSION)
 }
 
 #[test]
-fn partition_with_a_leader_gets_a_fetch_and_a_result() {
-    for (offset, epoch) in [(7, Some(LeaderEpoch(5))), (0, None)] {
-        let mut inquiry = inquiry_under(Some(1), 5);
-        inquiry.receive(&listed(offset, 0)).unwrap();
-        inquiry.receive(&fetched(Ok((0, 0)))).unwrap();
-        let offset = offset.cast_unsigned();
-        assert_eq!(inquiry.ends[0].1, LogEnd { epoch, offset });
+fn throttled_fetch_is_retried_with_a_backoff_until_it_is_served() {
+    let mut inquiry = inquiry(1);
+    inquiry.receive(&listed(7, 0)).unwrap();
+    let request = inquiry.request();
+    for seconds in [1, 5, 12, 12, 12] {
+        inquiry.receive(&throttled()).unwrap();
+        assert_eq!(inquiry.backoff().as_secs(), seconds);
+        assert_eq!((&inquiry.request(), inquiry.ends.len()), (&request, 0));
     }
+    inquiry.receive(&fetched(Ok((0, 7)))).unwrap();
+    assert_eq!(inquiry.ends[0].1.epoch, Some(LeaderEpoch(0)));
+    assert_eq!(inquiry.backoff(), Duration::ZERO);
+}
+
+#[test]
+fn fetch_that_exceeds_the_whole_quota_shrinks_and_loses_no_partition() {
+    const PARTITIONS: u32 = 100;
+    const QUOTA: usize = 10;
+    let mut inquiry = Inquiry::default();
+    for id in 0..PARTITIONS {
+        let partition = Partition {
+            partition_id: PartitionId(id),
+            ..row(None, 1)
+        };
+        inquiry.add("t", &partition, None);
+    }
+    inquiry.has_offsets = true;
+    let mut fetches = 0;
+    while inquiry.request().unwrap().is_some() {
+        fetches += 1;
+        assert!(fetches <= 20, "{:?}", inquiry.fetch_max);
+        let asked = inquiry.fetch().topics.remove(0);
+        let out_of_range = asked.partitions.iter().map(|asked| {
+            PartitionData::default()
+                .with_partition_index(asked.partition)
+                .with_error_code(ResponseError::OffsetOutOfRange.code())
+        });
+        let topic = FetchableTopicResponse::default()
+            .with_partitions(out_of_range.collect())
+            .with_topic(asked.topic);
+        let served = (asked.partitions.len() <= QUOTA).then_some(topic);
+        let all = FetchResponse::default().with_responses(served.into_iter().collect());
+        inquiry
+            .receive(&response::<FetchRequest>(&all, FETCH_VERSION))
+            .unwrap();
+    }
+    let ids: BTreeSet<u32> = inquiry.ends.iter().map(|(it, _)| it.key.1.0).collect();
+    assert_eq!(ids, (0..PARTITIONS).collect());
+}
+
+#[test]
+fn test_of_the_rights_finds_each_that_is_missing() {
+    use AclOperation::{Describe, Read};
+    use ResponseError::{TopicAuthorizationFailed, UnknownTopicOrPartition};
+    for missing in [vec![], vec![Read], vec![Describe], vec![Read, Describe]] {
+        let error = |right| {
+            if missing.contains(&right) {
+                TopicAuthorizationFailed
+            } else {
+                UnknownTopicOrPartition
+            }
+        };
+        let mut inquiry = inquiry_under(Some(1), 5);
+        inquiry.tests_rights = true;
+        inquiry.receive(&listed(0, error(Describe).code())).unwrap();
+        inquiry.receive(&fetched(Err(error(Read)))).unwrap();
+        assert_eq!(inquiry.request(), Ok(None));
+        assert_eq!(
+            Vec::from_iter(inquiry.denied.into_values().flatten()),
+            missing
+        );
+    }
+}
+
+#[test]
+fn denied_search_can_be_retried() {
+    let mut inquiry = inquiry(1);
+    inquiry.receive(&listed(7, 0)).unwrap();
+    let denial = fetched(Err(ResponseError::TopicAuthorizationFailed));
+    inquiry.receive(&denial).unwrap();
+    inquiry.retry_denied();
+    inquiry.receive(&listed(7, 0)).unwrap();
+    inquiry.receive(&fetched(Ok((0, 7)))).unwrap();
+    assert_eq!((inquiry.ends.len(), inquiry.denied.len()), (1, 0));
+}
+
+#[test]
+fn partition_with_a_leader_can_have_records_of_its_epoch() {
+    let mut inquiry = inquiry_under(Some(1), 5);
+    inquiry.receive(&listed(7, 0)).unwrap();
+    inquiry.receive(&fetched(Ok((0, 0)))).unwrap();
+    assert_eq!(inquiry.ends[0].1.epoch, Some(LeaderEpoch(5)));
 }
 
 #[test]

@@ -1,9 +1,12 @@
 //! Tests the choice of a listener, the check of its identity and the framing.
 
+use dmq_metadata::LeaderEpoch;
 use tokio::net::{TcpListener, TcpSocket};
 
 use super::*;
-use crate::brokers::fixture::{Cluster, VERSIONS, accept, config, respond};
+use crate::brokers::fixture::{
+    Cluster, TOPIC_AUTHORIZATION_FAILED, VERSIONS, accept, config, key, listed, respond,
+};
 use crate::config::{BrokerTls, TlsFile};
 
 fn with_tls(config: BrokersConfig) -> BrokersConfig {
@@ -63,6 +66,75 @@ fn discovery_prefers_tls_and_never_chooses_sasl() {
 }
 
 #[test]
+fn discovery_prefers_the_inter_broker_listener_if_it_can_use_it() {
+    let mut broker = broker(&[
+        ("PLAINTEXT", 1),
+        ("PLAINTEXT", 2),
+        ("SASL_SSL", 3),
+        ("SSL", 4),
+    ]);
+    for (first, expected) in [(2, [2, 4, 1]), (3, [4, 1, 2])] {
+        broker.port = first;
+        assert_eq!(ports(&with_tls(config(None)), &broker), Ok(expected.into()));
+    }
+}
+
+fn offsets() -> Inquiry {
+    Inquiry::of_offsets([("orders", key(0), LeaderEpoch(0))], false)
+}
+
+#[tokio::test]
+async fn denial_moves_on_to_the_next_listener_which_is_then_remembered() {
+    let first = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let second = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = |socket: &TcpListener| ("PLAINTEXT", socket.local_addr().unwrap().port());
+    let mut broker = broker(&[port(&first), port(&second)]);
+    broker.listeners[1].name = "OTHER".parse().unwrap();
+    let client = Client::new(&config(None), "dmq".parse().unwrap());
+    // Each listener serves all connections, so that it does not matter if attempts overlap.
+    let serve = async |socket: &TcpListener, error: u8| {
+        let mut streams = tokio::task::JoinSet::new();
+        loop {
+            let (mut stream, _) = socket.accept().await.unwrap();
+            streams.spawn(async move {
+                for response in [VERSIONS, VERSIONS, &listed(7, error)] {
+                    respond(&mut stream, response).await;
+                }
+            });
+        }
+    };
+    let ask = async |second_error: u8| {
+        let mut inquiry = offsets();
+        let mut kept = None;
+        tokio::select! {
+            done = client.inquire(&broker, &mut kept, &mut inquiry, Duration::MAX, &|_| Ok(())) => done.unwrap(),
+            () = serve(&first, TOPIC_AUTHORIZATION_FAILED) => {}
+            () = serve(&second, second_error) => {}
+        }
+        (inquiry.ends.len(), inquiry.denied.len())
+    };
+    assert_eq!(ask(TOPIC_AUTHORIZATION_FAILED).await, (0, 1));
+    assert_eq!(ask(0).await, (1, 0));
+    assert_eq!(lock(&client.proven)[&broker.id].as_str(), "OTHER");
+}
+
+#[tokio::test]
+async fn timeout_on_an_open_connection_is_slowness_but_its_loss_is_not() {
+    let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let broker = broker(&[("PLAINTEXT", socket.local_addr().unwrap().port())]);
+    let client = Client::new(&config(None), "dmq".parse().unwrap());
+    for (timeout, stays_open) in [(Duration::ZERO, true), (Duration::MAX, false)] {
+        let (connection, stream) =
+            tokio::join!(client.connect(&broker, &[], Duration::MAX), accept(&socket));
+        let _stream = stays_open.then_some(stream);
+        let mut kept = connection.ok();
+        let mut inquiry = offsets();
+        let asked = client.inquire(&broker, &mut kept, &mut inquiry, timeout, &|_| Ok(()));
+        assert_eq!(asked.await.unwrap_err().is_slow, stays_open);
+    }
+}
+
+#[test]
 fn only_online_kafka_brokers_are_dialled() {
     let online = broker(&[("PLAINTEXT", 1)]);
     let fenced = Broker {
@@ -88,7 +160,8 @@ async fn discovery_gets_past_listeners_that_refuse_or_hang() {
     let all = addresses.map(|it| ("PLAINTEXT", it.unwrap().port()));
     let client = Client::new(&config(None), "dmq".parse().unwrap());
     let broker = broker(&all);
-    let (connection, _stream) = tokio::join!(client.connect(&broker, Duration::MAX), accept(&open));
+    let (connection, _stream) =
+        tokio::join!(client.connect(&broker, &[], Duration::MAX), accept(&open));
     assert_eq!(connection.unwrap().listener.port, all[2].1);
 }
 
@@ -107,7 +180,8 @@ async fn denied_identity_check_is_excused_only_on_a_named_listener() {
             }
         };
         let client = Client::new(&config(name), "dmq".parse().unwrap());
-        let (connection, ()) = tokio::join!(client.connect(&broker, Duration::MAX), older_broker);
+        let (connection, ()) =
+            tokio::join!(client.connect(&broker, &[], Duration::MAX), older_broker);
         assert_eq!(connection.is_ok(), name.is_some());
         assert_eq!(client.is_unconfirmed(broker.id), name.is_some());
     }

@@ -1,21 +1,13 @@
 //! Probes sockets on which the test responds as a broker.
 
-use tokio::net::TcpListener;
-
 use super::*;
-use crate::brokers::fixture::{Cluster, accept, config, key, respond};
-
-const TOPIC_AUTHORIZATION_FAILED: u8 = 29;
+use crate::brokers::fixture::{
+    Cluster, TOPIC_AUTHORIZATION_FAILED, accept, config, key, listed, listen, respond,
+};
 
 fn probes() -> OffsetProbes {
     let client = LogEndClient::new(&config(None), "dmq".parse().unwrap());
     OffsetProbes::new(Arc::new(client))
-}
-
-async fn listen(cluster: &mut Cluster, id: u32) -> TcpListener {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    cluster.register_at(id, listener.local_addr().unwrap().port());
-    listener
 }
 
 fn question(broker: u32) -> Question {
@@ -24,11 +16,6 @@ fn question(broker: u32) -> Question {
         mark: Mark::LogEnd,
         partitions: vec![(key(0), LeaderEpoch(3))],
     }
-}
-
-fn listed(offset: u64, error: u8) -> Vec<u8> {
-    let start: &[u8] = b"\0\0\0\x02\0\0\0\0\0\x02\x07orders\x02\0\0\0\0";
-    [start, &[0, error], &[0; 8], &offset.to_be_bytes(), &[0; 7]].concat()
 }
 
 /// Waits for a broker's task, and returns the offsets that have arrived.
@@ -62,15 +49,13 @@ async fn hung_broker_delays_no_other_and_accumulates_no_requests() {
 }
 
 #[tokio::test]
-async fn denied_topic_is_reported_and_skipped_until_its_retry() {
+async fn denied_topic_is_skipped_until_its_retry() {
     let (mut cluster, mut probes) = (Cluster::new(), probes());
     let listener = listen(&mut cluster, 5).await;
     probes.ask(&cluster.image, vec![question(5)]);
     let mut stream = accept(&listener).await;
     respond(&mut stream, &listed(0, TOPIC_AUTHORIZATION_FAILED)).await;
     assert!(offsets(&probes, 5).await.is_empty());
-    let denial = probes.denial(&cluster.image).unwrap();
-    assert!(denial.contains("topic orders") && denial.contains("DESCRIBE"));
     let skipped = lock(&probes.responses).inquiry(&cluster.image, &question(5), uptime());
     assert_eq!(skipped.request(), Ok(None));
 
@@ -78,5 +63,5 @@ async fn denied_topic_is_reported_and_skipped_until_its_retry() {
     probes.ask(&cluster.image, vec![question(5)]);
     respond(&mut stream, &listed(7, 0)).await;
     assert_eq!(offsets(&probes, 5).await, [7]);
-    assert_eq!(probes.denial(&cluster.image), None);
+    assert!(lock(&probes.responses).denied.is_empty());
 }
