@@ -60,14 +60,14 @@ pub struct Found {
 }
 
 /// The memory of one node, across terms.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Elections {
     elector: Elector,
     /// `None` while this node stands by.
     electing: Option<Electing>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Electing {
     term: Term,
     timeout: Duration,

@@ -13,6 +13,7 @@ use dmq_metadata::kafka::{HOLDS_MAX, Hold, HoldCause};
 use dmq_metadata::{BrokerId, DirectoryId, FeatureLevel, Image, Term, UpdateKafkaHolds};
 use dmq_replica::HeldBroker;
 
+use crate::removals::Heartbeats;
 use crate::stalls::Contacts;
 
 /// How long a broker that has stopped fetching is still listed, as in Kafka.
@@ -256,6 +257,13 @@ impl Positions {
 
     pub fn applied_offset(&self, broker: BrokerId) -> Option<u64> {
         self.applied.get(&broker).copied()
+    }
+
+    /// Returns the brokers whose last heartbeat arrived at `since` or later.
+    pub fn heartbeats_since(&self, since: Duration) -> Heartbeats {
+        let is_recent = |id: &BrokerId| self.heartbeats.get(&id.0).is_some_and(|at| *at >= since);
+        let recent = self.applied.iter().filter(|(id, _)| is_recent(id));
+        recent.map(|(id, end)| (*id, *end)).collect()
     }
 
     /// A broker that has sent this leader no heartbeat counts from the start of the leadership.

@@ -14,6 +14,7 @@ mod fixtures;
 pub mod health;
 pub mod holds;
 pub mod jobs;
+pub mod removals;
 pub mod stalls;
 
 use std::time::Duration;

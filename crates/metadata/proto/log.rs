@@ -30,7 +30,7 @@ pub struct Envelope {
     pub evidence: ::prost::alloc::vec::Vec<Evidence>,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -122,6 +122,8 @@ pub mod envelope {
         SetQuarantine(super::SetQuarantine),
         #[prost(message, tag = "60")]
         RecordEvent(super::RecordEvent),
+        #[prost(message, tag = "61")]
+        DropReplicas(super::DropReplicas),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -208,7 +210,7 @@ pub struct UpdateLeader {
     pub topic: ::core::option::Option<TopicRef>,
     #[prost(uint32, tag = "2")]
     pub partition_id: u32,
-    /// 1 preferred, 2 unclean, 3 designated, 4 longest log.
+    /// 1 preferred, 2 unclean, 3 designated, 4 longest log, 5 automatic.
     #[prost(uint32, tag = "3")]
     pub election: u32,
     /// The broker to elect in a designated election.
@@ -218,7 +220,7 @@ pub struct UpdateLeader {
     pub leader_epoch: ::core::option::Option<u32>,
     #[prost(uint32, optional, tag = "6")]
     pub partition_epoch: ::core::option::Option<u32>,
-    /// Set for election 4.
+    /// Set for election 4, and for election 5 if logs were compared.
     #[prost(message, optional, tag = "7")]
     pub choice: ::core::option::Option<LogChoice>,
 }
@@ -233,6 +235,22 @@ pub struct LogChoice {
     /// 0 complete, 1 partial, 2 skipped.
     #[prost(uint32, tag = "4")]
     pub coverage: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DropReplicas {
+    #[prost(message, repeated, tag = "1")]
+    pub confirmations: ::prost::alloc::vec::Vec<Confirmation>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Confirmation {
+    #[prost(bytes = "vec", tag = "1")]
+    pub topic_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint32, tag = "2")]
+    pub partition_id: u32,
+    #[prost(uint32, tag = "3")]
+    pub partition_epoch: u32,
+    #[prost(uint32, tag = "4")]
+    pub broker_id: u32,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetLogComparison {
@@ -921,7 +939,7 @@ pub struct Topic {
     #[prost(message, repeated, tag = "7")]
     pub configs: ::prost::alloc::vec::Vec<Config>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Partition {
     #[prost(bytes = "vec", tag = "1")]
     pub topic_id: ::prost::alloc::vec::Vec<u8>,
@@ -947,6 +965,16 @@ pub struct Partition {
     /// The log directory of each replica, as concatenated UUIDs. The nil UUID means unassigned.
     #[prost(bytes = "vec", tag = "11")]
     pub directories: ::prost::alloc::vec::Vec<u8>,
+    /// In the order in which the replicas left the ISR.
+    #[prost(message, repeated, tag = "12")]
+    pub departures: ::prost::alloc::vec::Vec<Departure>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Departure {
+    #[prost(uint32, tag = "1")]
+    pub broker: u32,
+    #[prost(uint32, tag = "2")]
+    pub leader_epoch: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Eligible {

@@ -3,7 +3,7 @@
 use crate::command::{Election, Operation, UpdateLeader};
 use crate::ids::FeatureLevel;
 use crate::image::Image;
-use crate::longest_log;
+use crate::longest_log::{self, LogChoice};
 use crate::partition::Partition;
 use crate::scope::Scope;
 use crate::topic::TopicRef;
@@ -41,19 +41,43 @@ pub fn unclean_elections(image: &Image) -> impl Iterator<Item = Operation> {
     let offline = image.offline_partitions().take_while(move |_| is_enabled);
     offline
         .filter(|row| longest_log::has_fallback(image, row) && !longest_log::applies(image, row))
-        .map(|row| election(row, Election::Unclean))
+        .map(|row| unclean_election(image, row, None))
+}
+
+/// Builds an unclean election that no client has requested. It takes place only if the partition is
+/// unchanged, because another replica or another eligible set could have another result.
+pub fn unclean_election(
+    image: &Image,
+    partition: &Partition,
+    choice: Option<LogChoice>,
+) -> Operation {
+    let election = match choice {
+        _ if image.feature_level() >= FeatureLevel::AUTOMATIC_ELECTIONS => {
+            Election::Automatic(choice)
+        }
+        Some(choice) => Election::LongestLog(choice),
+        None => Election::Unclean,
+    };
+    Operation::UpdateLeader(UpdateLeader {
+        partition_epoch: Some(partition.partition_epoch),
+        ..update(partition, election)
+    })
 }
 
 /// Builds an election that is conditional on the leader epoch, so that it cannot undo a newer
 /// election.
 pub fn election(partition: &Partition, election: Election) -> Operation {
-    Operation::UpdateLeader(UpdateLeader {
+    Operation::UpdateLeader(update(partition, election))
+}
+
+fn update(partition: &Partition, election: Election) -> UpdateLeader {
+    UpdateLeader {
         topic: TopicRef::Id(partition.topic_id),
         partition_id: partition.partition_id,
         election,
         leader_epoch: Some(partition.leader_epoch),
         partition_epoch: None,
-    })
+    }
 }
 
 /// Whether the preferred replica can take over. There is no need to check that it is running,

@@ -16,6 +16,7 @@ mod create_partitions;
 mod create_topic;
 mod decision;
 mod delete_topic;
+mod drop_replicas;
 mod edit_move_job;
 mod enable_kafka;
 mod fail_directories;
@@ -59,6 +60,7 @@ pub use self::create_partitions::CreatePartitions;
 pub use self::create_topic::{CreateTopic, PARTITIONS_PER_COMMAND_MAX, TopicLayout};
 pub(crate) use self::decision::{Context, Decision};
 pub use self::delete_topic::DeleteTopic;
+pub use self::drop_replicas::{Confirmation, DropReplicas};
 pub use self::edit_move_job::EditMoveJob;
 pub use self::enable_kafka::EnableKafka;
 pub use self::fail_directories::FailDirectories;
@@ -176,6 +178,8 @@ table::commands! { context:
     SET_QUARANTINE since 8: SetQuarantine(set: SetQuarantine) => set.decide(context);
     /// Adds an event for something that changes no other row.
     RECORD_EVENT since 9: RecordEvent(_event: RecordEvent) => Ok(RecordEvent::decide());
+    /// Removes the replicas that reassignments no longer need.
+    DROP_REPLICAS since 10: DropReplicas(removal: DropReplicas) => Ok(removal.decide(context));
 }
 
 impl Command {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::ids::{BrokerId, DirectoryId};
 use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
-use crate::{directories, eligibility, longest_log, quarantine, reassignment};
+use crate::{departures, directories, eligibility, longest_log, quarantine, reassignment};
 
 /// The partition state that elections and ISR changes modify.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,13 +75,15 @@ pub(crate) fn with_leader_and_isr(image: &Image, old: &Partition, new: LeaderAnd
             .then(|| eligibility::candidates(old))
             .flatten(),
         directories: old.directories.clone(),
+        departures: old.departures.clone(),
         ..*old
     }
 }
 
 /// Finalises `row` as the next version of `old`, or returns `None` if nothing changes. Every
-/// partition change goes through this function, so a reassignment completes in the same entry that
-/// makes it ready, and a quarantined broker leaves the ISR as soon as another member can lead.
+/// partition change goes through this function, so a reassignment that needs no confirmation
+/// completes in the same entry that makes it ready, and a quarantined broker leaves the ISR as
+/// soon as another member can lead.
 pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Option<Arc<Partition>> {
     let mut row = reassignment::completed(image, &row).unwrap_or(row);
     let must_leave = |id: &BrokerId| quarantine::applies(image, &row, *id);
@@ -91,6 +93,7 @@ pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Optio
         row = reassignment::completed(image, &row).unwrap_or(row);
     }
     row.eligible = eligibility::narrow(image, &row);
+    row.departures = departures::after(image, old, &row);
     if row == *old {
         return None;
     }

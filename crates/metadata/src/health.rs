@@ -128,6 +128,7 @@ mod tests {
             reassignment: None,
             eligible: None,
             directories: Directories::default(),
+            departures: Box::default(),
         }
     }
 

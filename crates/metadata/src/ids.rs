@@ -145,6 +145,12 @@ impl FeatureLevel {
     pub const EVENTS: Self = Self(9);
     /// The level at which a changed reassignment of an offline partition keeps every replica.
     pub const UNCOMPARED_REPLICAS: Self = Self(9);
+    /// The level that records the order in which replicas leave the ISR.
+    pub const DEPARTURES: Self = Self(10);
+    /// The level at which a replica is dropped only after one that stays has shown that it is alive.
+    pub const CONFIRMED_REMOVALS: Self = Self(10);
+    /// The level at which `apply` checks that an unclean election needs no request.
+    pub const AUTOMATIC_ELECTIONS: Self = Self(10);
 }
 
 impl LogTime {

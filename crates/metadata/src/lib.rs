@@ -34,6 +34,7 @@ mod config;
 mod controller;
 mod dedup;
 mod dedup_limits;
+mod departures;
 mod directories;
 mod election;
 mod eligibility;
@@ -85,6 +86,7 @@ pub use config::{
 pub use controller::ControllerRegistration;
 pub use dedup::{DedupEntry, DedupKey, Fingerprint, Idempotency};
 pub use dedup_limits::KeyedWrite;
+pub use departures::Departure;
 pub use directories::Directories;
 pub use eligibility::minimum_isr;
 pub use envelope::Envelope;

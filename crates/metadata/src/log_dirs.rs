@@ -46,6 +46,10 @@ pub struct LogDirs {
 pub struct ReplicaIndex(pub(crate) OrdSet<(BrokerId, PartitionKey)>);
 
 impl ReplicaIndex {
+    pub fn contains(&self, broker: BrokerId, key: PartitionKey) -> bool {
+        self.0.contains(&(broker, key))
+    }
+
     /// Returns the replicas that `broker` has gained or lost. Images share what is unchanged, so
     /// the time depends on the number of changes.
     pub fn changes_on(&self, broker: BrokerId, later: &Self) -> Vec<PartitionKey> {

@@ -10,8 +10,7 @@ use crate::image::Image;
 use crate::partition::{Partition, PartitionKey};
 use crate::wire::{wire_choice, wire_struct};
 
-/// Where a replica's log ends. A later epoch is greater at any offset, because its leader had every
-/// committed record of the earlier ones.
+/// Where a replica's log ends. Two logs with the same end have the same records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogEnd {
     /// The epoch of the last record, or `None` if the log has no records.

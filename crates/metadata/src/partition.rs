@@ -1,5 +1,6 @@
 //! Partition state.
 
+use crate::departures::Departure;
 use crate::directories::Directories;
 use crate::ids::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId};
 use crate::wire::{DecodeError, Wire, wire_choice, wire_struct};
@@ -43,6 +44,8 @@ pub struct Partition {
     pub eligible: Option<Box<Eligible>>,
     /// The log directory of each replica, in the same order as `replicas`.
     pub directories: Directories,
+    /// The replicas that have left the ISR, with the latest last. Only a Kafka cluster has them.
+    pub departures: Box<[Departure]>,
 }
 
 /// The replicas outside the ISR that can become leader (KIP-966).
@@ -80,7 +83,7 @@ pub struct Reassignment {
 wire_struct! {
     Partition = Partition {
         topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovery,
-        reassignment, eligible, directories,
+        reassignment, eligible, directories, departures,
     }
 }
 wire_struct! { Eligible = Eligible { replicas, last_leader } }

@@ -1,4 +1,8 @@
 //! Partition reassignment (KIP-455): when it completes, and what it waits for until then.
+//!
+//! Where the controller compares logs, no request, fence or ISR change drops a replica, because
+//! every replica that would stay may already have lost power and the end of its log. The replica is
+//! only marked as removing, until [`DropReplicas`](crate::DropReplicas) confirms its removal.
 
 use std::fmt;
 
@@ -6,7 +10,7 @@ use crate::directories;
 use crate::ids::{BrokerId, FeatureLevel};
 use crate::image::Image;
 use crate::longest_log;
-use crate::partition::{LeaderRecovery, Partition, without};
+use crate::partition::{LeaderRecovery, Partition, Reassignment, without};
 
 /// Returns the partition with the given replicas, dropping all others from the ISR. If the leader
 /// is dropped, the first remaining ISR member replaces it.
@@ -28,14 +32,74 @@ pub(crate) fn on_replicas(
         leader,
         reassignment: None,
         eligible: partition.eligible.clone(),
+        departures: partition.departures.clone(),
         ..*partition
     }
 }
 
-/// Returns the partition with its reassignment completed, or `None` if it is not ready. The leader
-/// must have recovered, every new replica must be in sync, and the remaining replicas must satisfy
-/// `min.insync.replicas`. From level 6, the ISR must also not shrink below the size of the target.
+/// Whether the partition's replicas leave only with a confirmation.
+pub(crate) fn needs_confirmation(image: &Image, partition: &Partition) -> bool {
+    image.feature_level() >= FeatureLevel::CONFIRMED_REMOVALS
+        && longest_log::applies(image, partition)
+}
+
+/// Returns the partition with its reassignment completed, unless that has to wait.
 pub(crate) fn completed(image: &Image, partition: &Partition) -> Option<Partition> {
+    on_target(image, partition).filter(|done| {
+        done.replicas.len() == partition.replicas.len() || !needs_confirmation(image, partition)
+    })
+}
+
+/// Returns the partition without the replicas that a confirmation would drop, or `None` if there
+/// are none. Any member of the resulting ISR can give that confirmation.
+pub fn after_removal(image: &Image, partition: &Partition) -> Option<Partition> {
+    let after = on_target(image, partition).or_else(|| without_abandoned(image, partition))?;
+    (after.replicas.len() < partition.replicas.len()).then_some(after)
+}
+
+/// Stops the unfinished copies of an earlier target, which may be about to fill a disk.
+fn without_abandoned(image: &Image, partition: &Partition) -> Option<Partition> {
+    partition.leader?;
+    let mut replicas = partition.replicas.clone();
+    replicas.retain(|id| {
+        partition.target().contains(id)
+            || partition.original().contains(id)
+            || partition.has_committed_records(*id)
+    });
+    (replicas.len() < partition.replicas.len()).then(|| Partition {
+        reassignment: pending(partition.original(), partition.target(), &replicas),
+        ..on_replicas(image, partition, replicas)
+    })
+}
+
+/// Returns `None` if the replicas are already those of the target, and none has to catch up.
+pub(crate) fn pending(
+    original: &[BrokerId],
+    target: &[BrokerId],
+    replicas: &[BrokerId],
+) -> Option<Box<Reassignment>> {
+    let moves = replicas.len() > target.len() || target.len() > original.len();
+    moves.then(|| {
+        Box::new(Reassignment {
+            original: original.to_vec(),
+            target: target.to_vec(),
+        })
+    })
+}
+
+/// Whether the leader has recovered from an unclean election. A Kafka leader does so at once, but
+/// reports it only with an ISR change, which a target of one replica never has.
+fn has_recovered(image: &Image, partition: &Partition) -> bool {
+    let leader = partition.leader.and_then(|id| image.broker(id));
+    partition.recovery == LeaderRecovery::Recovered
+        || (image.feature_level() >= FeatureLevel::CONFIRMED_REMOVALS
+            && leader.is_some_and(|broker| broker.kafka.is_some()))
+}
+
+/// Returns the partition on its target replicas, or `None` if they are not ready. The leader must
+/// have recovered, every new replica must be in sync, and the remaining replicas must satisfy
+/// `min.insync.replicas`. From level 6, the ISR must also not shrink below the size of the target.
+fn on_target(image: &Image, partition: &Partition) -> Option<Partition> {
     let reassignment = partition.reassignment.as_ref()?;
     let is_in_sync = |broker: &&BrokerId| partition.is_in_sync(**broker);
     let target = &reassignment.target;
@@ -44,7 +108,7 @@ pub(crate) fn completed(image: &Image, partition: &Partition) -> Option<Partitio
         needed = needed.max(partition.isr.len());
     }
     let is_ready = partition.leader.is_some()
-        && partition.recovery == LeaderRecovery::Recovered
+        && has_recovered(image, partition)
         && reassignment
             .adding()
             .iter()
@@ -71,6 +135,8 @@ pub enum WaitReason {
     Recovering,
     OutOfSync,
     CatchingUp,
+    /// A heartbeat from any one of these brokers would let the controller drop replicas.
+    Unconfirmed,
 }
 
 /// Returns what keeps the partition's reassignment from completing, if it has one.
@@ -90,8 +156,17 @@ pub fn waits(image: &Image, partition: &Partition) -> Vec<Wait> {
         let best = best.into_iter().flatten();
         return best.map(|id| wait(WaitReason::NoLeader, id)).collect();
     };
-    if partition.recovery == LeaderRecovery::Recovering {
+    if !has_recovered(image, partition) {
         return vec![wait(WaitReason::Recovering, leader)];
+    }
+    if let Some(after) = after_removal(image, partition)
+        && after.reassignment.is_none()
+        && needs_confirmation(image, partition)
+    {
+        let witnesses = after.isr.into_iter();
+        return witnesses
+            .map(|id| wait(WaitReason::Unconfirmed, id))
+            .collect();
     }
     let mut behind = without(&reassignment.adding(), &partition.isr);
     let mut if_online = WaitReason::CatchingUp;
@@ -130,6 +205,7 @@ impl fmt::Display for Wait {
             WaitReason::Recovering => "recovering from an unclean election",
             WaitReason::OutOfSync => "existing replica out of sync",
             WaitReason::CatchingUp => "catching up",
+            WaitReason::Unconfirmed => "next heartbeat",
         };
         write!(f, "broker {} ({text})", self.broker_id)
     }

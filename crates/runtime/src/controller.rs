@@ -16,6 +16,7 @@ pub mod longest_log;
 pub mod noop_writer;
 pub mod quota;
 pub mod registration;
+mod removals;
 mod stalls;
 mod tenure;
 
@@ -98,6 +99,9 @@ impl Controller {
         let activity = Arc::clone(&self.activity);
         let store = move |tenure| holds::run(tenure, Arc::clone(&activity));
         tasks.push(runtime.spawn(Tenure::each(handle(), store)));
+        let activity = Arc::clone(&self.activity);
+        let remove = move |tenure| removals::run(tenure, Arc::clone(&activity));
+        tasks.push(tokio::spawn(Tenure::each(handle(), remove)));
         let controller = self.clone();
         let mode = listener.quarantine;
         let session_timeout = config.broker_session_timeout;

@@ -153,6 +153,7 @@ mod tests {
             reassignment: None,
             eligible: None,
             directories: Directories::default(),
+            departures: Box::default(),
         }))
     }
 

@@ -90,6 +90,10 @@ impl Dialect for Target {
             "events",
             include_str!("../migrations/postgres/0004_events.sql"),
         ),
+        (
+            "ISR departures",
+            include_str!("../migrations/postgres/0005_isr_departures.sql"),
+        ),
     ];
     const BEGIN: &'static str = "BEGIN";
     const BEGIN_AUDIT: &'static str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";

@@ -94,6 +94,10 @@ impl Dialect for DatabaseFile {
             "events",
             include_str!("../migrations/sqlite/0004_events.sql"),
         ),
+        (
+            "ISR departures",
+            include_str!("../migrations/sqlite/0005_isr_departures.sql"),
+        ),
     ];
     const BEGIN: &'static str = "BEGIN IMMEDIATE";
     const BEGIN_AUDIT: &'static str = "BEGIN";

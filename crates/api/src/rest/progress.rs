@@ -133,13 +133,15 @@ pub enum WaitReason {
     Quarantined,
     /// The broker's throttle is too low for its copies to finish, or would not limit them.
     Throttle,
+    /// Replicas are removed once this broker, or another that stays, has sent a heartbeat.
+    Unconfirmed,
     /// Any other reason.
     #[default]
     #[serde(other)]
     Other,
 }
 
-const REASONS: [(WaitReason, Cause); 8] = [
+const REASONS: [(WaitReason, Cause); 9] = [
     (WaitReason::NoLeader, Cause::NoLeader),
     (WaitReason::NotRegistered, Cause::NotRegistered),
     (WaitReason::Fenced, Cause::Fenced),
@@ -148,6 +150,7 @@ const REASONS: [(WaitReason, Cause); 8] = [
     (WaitReason::Recovering, Cause::Recovering),
     (WaitReason::OutOfSync, Cause::OutOfSync),
     (WaitReason::CatchingUp, Cause::CatchingUp),
+    (WaitReason::Unconfirmed, Cause::Unconfirmed),
 ];
 
 impl From<reassignment::Wait> for Wait {

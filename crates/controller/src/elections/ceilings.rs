@@ -1,34 +1,55 @@
 //! Bounds the logs of fenced brokers, so that an election does not wait for a replica that has
 //! nothing to add.
 //!
-//! A replica that has left has no acknowledged record beyond where its leader's log ended afterwards.
-//! Unlike the time since it left, that holds however much a crash takes from the leader. It
-//! does not hold for a broker that keeps copying while it is fenced, which the guarantees except.
+//! A replica that has left has no record that it acknowledged beyond where its leader's log ended
+//! afterwards. Unlike the time since it left, that holds however much a crash takes from the leader.
+//! What it copies while it is fenced does not count, which the guarantees except.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use dmq_metadata::log_dirs::ReplicaIndex;
 use dmq_metadata::longest_log::{LogEnd, applies};
-use dmq_metadata::{Broker, BrokerId, Image, Partition, PartitionKey};
+use dmq_metadata::{Broker, BrokerId, Image, LeaderEpoch, Partition, PartitionKey};
 
 use super::Questions;
 
 /// Lets the new leaders take over, and a broker that is shutting down stop fetching.
 const FIRST_DELAY: Duration = Duration::from_secs(2);
-/// Retries continue, because partitions can be created on a broker that is down.
+/// Retries continue, because an offline partition can get a leader again.
 const BACKOFF_MAX: Duration = Duration::from_mins(5);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Ceilings(BTreeMap<BrokerId, Absence>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Absence {
     /// Any change replaces this row, so a return between two observations is noticed too.
     broker: Arc<Broker>,
-    ends: BTreeMap<PartitionKey, LogEnd>,
+    /// The replicas at the start of the absence. It has no record of any that were added later.
+    replicas: ReplicaIndex,
+    ends: BTreeMap<PartitionKey, Ceiling>,
     asked_at: Duration,
     backoff: Duration,
+}
+
+/// Where a leader's log ended.
+#[derive(Clone, Copy, Debug)]
+struct Ceiling {
+    end: LogEnd,
+    leader_epoch: LeaderEpoch,
+}
+
+impl Ceiling {
+    /// Whether a log that ends at `end` has every acknowledged record that this leader had. One that
+    /// ends in an epoch between its last record and its leadership may have diverged from it.
+    fn is_reached_by(self, end: LogEnd) -> bool {
+        // A log whose records have all expired has no epoch.
+        let epochs = end.epoch.zip(self.end.epoch);
+        end.offset >= self.end.offset
+            && epochs.is_none_or(|(own, last)| own == last || own >= self.leader_epoch)
+    }
 }
 
 impl Absence {
@@ -46,6 +67,7 @@ impl Ceilings {
         for broker in image.brokers().filter(|it| it.fenced && it.kafka.is_some()) {
             let absence = self.0.entry(broker.id).or_insert_with(|| Absence {
                 broker: Arc::clone(broker),
+                replicas: image.replica_index(),
                 ends: BTreeMap::new(),
                 asked_at: now,
                 backoff: FIRST_DELAY,
@@ -57,6 +79,7 @@ impl Ceilings {
             absence.backoff = (absence.backoff * 2).min(BACKOFF_MAX);
             for row in image.partitions_on(broker.id, None) {
                 if let Some(leader) = row.leader
+                    && absence.replicas.contains(broker.id, row.key())
                     && !absence.ends.contains_key(&row.key())
                     && applies(image, row)
                 {
@@ -73,9 +96,13 @@ impl Ceilings {
 
     /// Stores where the log of the partition's leader ends.
     pub(super) fn record(&mut self, partition: &Partition, end: LogEnd) {
+        let leader_epoch = partition.leader_epoch;
         for id in &partition.replicas {
             if let Some(absence) = self.0.get_mut(id) {
-                absence.ends.entry(partition.key()).or_insert(end);
+                absence
+                    .ends
+                    .entry(partition.key())
+                    .or_insert(Ceiling { end, leader_epoch });
             }
         }
     }
@@ -89,11 +116,10 @@ impl Ceilings {
         end: LogEnd,
     ) -> bool {
         let absence = self.0.get(&absent).filter(|it| it.is_current(image));
-        absence
-            .and_then(|it| it.ends.get(&key))
-            .is_some_and(|ceiling| {
-                // A log whose records have all expired has no epoch.
-                end.offset >= ceiling.offset && (end.epoch.is_none() || end.epoch >= ceiling.epoch)
-            })
+        absence.is_some_and(|absence| {
+            let ceiling = absence.ends.get(&key);
+            !absence.replicas.contains(absent, key)
+                || ceiling.is_some_and(|ceiling| ceiling.is_reached_by(end))
+        })
     }
 }

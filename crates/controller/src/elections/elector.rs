@@ -8,7 +8,7 @@ use dmq_metadata::longest_log::{
     Coverage, LogChoice, LogEnd, Question, applies, candidates, epochs, has_fallback,
 };
 use dmq_metadata::{
-    BrokerId, Election, Image, LeaderEpoch, Operation, Partition, PartitionKey, TopicId, balance,
+    BrokerId, Image, LeaderEpoch, Operation, Partition, PartitionKey, TopicId, balance,
 };
 
 use super::ceilings::Ceilings;
@@ -24,7 +24,7 @@ const OUTAGE_WAIT: Duration = Duration::from_mins(1);
 const STARTUP_TIMEOUTS: u32 = 12;
 
 /// Decides when the automatic elections of one controller are due.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Elector {
     pub(super) ends: LogEnds,
     /// The topics for which a broker denied the latest request.
@@ -144,7 +144,7 @@ impl Elector {
                 || (has_fallback(image, partition)
                     && now.saturating_sub(wait.since?)
                         >= self.limit(image, partition, wait, choice, timeout)?);
-            is_due.then(|| balance::election(partition, Election::LongestLog(choice)))
+            is_due.then(|| balance::unclean_election(image, partition, Some(choice)))
         };
         self.waits.iter().flatten().filter_map(election).collect()
     }
@@ -164,10 +164,11 @@ impl Elector {
         let is_failover = allows_unclean && !wait.follows_outage;
         let end = |id: BrokerId| self.ends.get(image, partition, id);
         let best = end(choice.broker);
+        let undecided = self.ends.undecided(image, partition);
         let is_missing = |id: &BrokerId| {
             image.broker(*id).is_some()
                 && (!is_failover || epochs(image, partition, *id).is_some())
-                && end(*id).is_none()
+                && (end(*id).is_none() || undecided.contains_key(id))
                 && !self.unreachable.contains(id)
                 && !best.is_some_and(|it| self.ceilings.is_covered(image, partition.key(), *id, it))
         };

@@ -1,14 +1,19 @@
 //! Compares the logs of an offline partition's replicas.
+//!
+//! Where two logs diverge, the one that was current more recently wins. Another wins only if it
+//! extends that log. A later epoch alone proves nothing: its records may never have been committed,
+//! while a leader after it has committed older ones at the same offsets.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use dmq_metadata::longest_log::{
     Coverage, Epochs, LogChoice, LogEnd, Question, candidates, epochs, returned_leader,
 };
-use dmq_metadata::{BrokerId, Image, Partition, PartitionKey, minimum_isr};
+use dmq_metadata::{BrokerId, Image, LeaderEpoch, Partition, PartitionKey, minimum_isr};
 
 /// The log ends that brokers have reported.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct LogEnds(BTreeMap<(Question, BrokerId), (Epochs, LogEnd)>);
 
 /// What to ask each broker. A broker gets at most one question per partition.
@@ -25,7 +30,18 @@ impl LogEnds {
 
     /// Returns the log end of an available replica, unless it may have changed.
     pub fn get(&self, image: &Image, partition: &Partition, broker: BrokerId) -> Option<LogEnd> {
-        let (asked_at, end) = self.0.get(&(partition.key().into(), broker))?;
+        self.response(image, partition, broker, None)
+    }
+
+    fn response(
+        &self,
+        image: &Image,
+        partition: &Partition,
+        broker: BrokerId,
+        up_to: Option<LeaderEpoch>,
+    ) -> Option<LogEnd> {
+        let key = partition.key();
+        let (asked_at, end) = self.0.get(&(Question { key, up_to }, broker))?;
         (epochs(image, partition, broker) == Some(*asked_at)).then_some(*end)
     }
 
@@ -34,7 +50,7 @@ impl LogEnds {
         self.0.retain(|(question, _), _| is_wanted(&question.key));
     }
 
-    /// Returns the candidates whose log ends are not known.
+    /// Returns what has to be asked before the candidates can be compared.
     pub fn missing(&self, image: &Image, keys: &[PartitionKey]) -> Questions {
         let mut missing = Questions::new();
         for partition in keys.iter().filter_map(|key| image.partition(key.0, key.1)) {
@@ -46,8 +62,21 @@ impl LogEnds {
                         .push(partition.key().into());
                 }
             }
+            for (broker, epoch) in self.undecided(image, partition) {
+                let (key, up_to) = (partition.key(), Some(epoch));
+                missing
+                    .entry(broker)
+                    .or_default()
+                    .push(Question { key, up_to });
+            }
         }
         missing
+    }
+
+    /// Returns the candidates whose logs may or may not extend the best one, each with the epoch
+    /// whose end would show it.
+    pub(super) fn undecided(&self, image: &Image, partition: &Partition) -> Undecided {
+        self.compare(image, partition).1
     }
 
     /// Returns the best leader by what is known, or `None` if there is no candidate.
@@ -69,10 +98,14 @@ impl LogEnds {
             let others = partition.replicas.len() - with_data;
             unknown_leader.filter(|_| others >= minimum_isr(image, partition))
         };
+        let (best, undecided) = self.compare(image, partition);
+        let is_complete = known.len() == partition.replicas.len() && undecided.is_empty();
+        // Of equal logs, the first wins, which keeps leaders balanced.
+        let winner = known.iter().find(|(_, end)| Some(*end) == best);
         let (broker, coverage) = match guess {
             Some(broker) => (broker, Coverage::Skipped),
-            None if known.len() < partition.replicas.len() => (longest(&known)?, Coverage::Partial),
-            None => (longest(&known)?, Coverage::Complete),
+            None if is_complete => (winner?.0, Coverage::Complete),
+            None => (winner?.0, Coverage::Partial),
         };
         let (broker_epoch, leader_epoch) = epochs(image, partition, broker)?;
         Some(LogChoice {
@@ -82,13 +115,50 @@ impl LogEnds {
             coverage,
         })
     }
+
+    /// Returns the end of the best log that is known, and the logs that might still beat it.
+    fn compare(&self, image: &Image, partition: &Partition) -> (Option<LogEnd>, Undecided) {
+        let known = |id| Some((id, self.get(image, partition, id)?));
+        let mut logs: Vec<_> = candidates(image, partition).filter_map(known).collect();
+        logs.sort_by_key(|(id, end)| Reverse(recency(partition, *id, *end)));
+        let (mut best, mut undecided) = (None, Undecided::new());
+        for (id, end) in logs {
+            let mut end_up_to = |epoch| {
+                let response = self.response(image, partition, id, Some(epoch));
+                undecided.extend(response.is_none().then_some((id, epoch)));
+                response
+            };
+            if best.is_none_or(|best| extends(end, best, &mut end_up_to)) {
+                best = Some(end);
+            }
+        }
+        (best, undecided)
+    }
 }
 
-/// Of equal logs, the first wins, which keeps leaders balanced.
-fn longest(logs: &[(BrokerId, LogEnd)]) -> Option<BrokerId> {
-    let best = logs.iter().rev().max_by_key(|(_, end)| *end)?;
-    // A log whose records have all expired has no epoch. Electing a shorter one would reuse offsets.
-    let expired = logs.iter().rev();
-    let expired = expired.filter(|(_, end)| end.epoch.is_none() && end.offset > best.1.offset);
-    Some(expired.max_by_key(|(_, end)| end.offset).unwrap_or(best).0)
+type Undecided = BTreeMap<BrokerId, LeaderEpoch>;
+
+/// Orders logs by the latest leader that they are known to have agreed with. A replica had every
+/// committed record when it left the ISR, and one with a record of an epoch follows that epoch's
+/// leader. Within an epoch the record counts for more, because a member need not have fetched.
+fn recency(partition: &Partition, broker: BrokerId, end: LogEnd) -> impl Ord + use<> {
+    let mut departures = partition.departures.iter().zip(0..);
+    let departure = departures.find(|(departure, _)| departure.broker == broker);
+    let in_sync = departure.map(|(departure, order)| (Some(departure.leader_epoch), order));
+    in_sync.max(Some((end.epoch, usize::MAX)))
+}
+
+/// Whether a log is known to have all records of the `best` one, and more. `end_up_to` returns where
+/// it ends without the records of later epochs.
+fn extends(
+    end: LogEnd,
+    best: LogEnd,
+    end_up_to: impl FnOnce(LeaderEpoch) -> Option<LogEnd>,
+) -> bool {
+    // A log has no epoch if it is empty, or if its records were committed and have all expired.
+    let Some((epoch, last)) = end.epoch.zip(best.epoch) else {
+        return (end.offset, end.epoch) > (best.offset, best.epoch);
+    };
+    end.offset > best.offset
+        && (epoch == last || (epoch > last && end_up_to(last).is_some_and(|part| part >= best)))
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use dmq_metadata::{Image, Partition, PartitionKey};
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Outages {
     previous: Option<Image>,
     /// For each offline partition, a row from when a replica had all committed records.

@@ -12,10 +12,10 @@ use crate::backoff::Failures;
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(8);
 
 /// The online brokers that cannot be asked for the log ends of offline partitions.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ElectionRetries(BTreeMap<BrokerId, Asked>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Asked {
     epoch: BrokerEpoch,
     partitions: BTreeSet<PartitionKey>,

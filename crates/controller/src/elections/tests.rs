@@ -6,23 +6,23 @@ use dmq_ids::Rng;
 use dmq_metadata::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
 use dmq_metadata::events::EventKind;
 use dmq_metadata::fixtures::{
-    Cluster, assigned, brokers, by_name, kafka_broker, offline_move, reassign, reassignment,
-    serving_at, set,
+    Cluster, assigned, brokers, by_name, kafka_broker, reassign, serving_at, set,
 };
 use dmq_metadata::longest_log::LogEnd;
 use dmq_metadata::reassignment::waits;
 use dmq_metadata::{
     AssignDirectories, Batch, BrokerId, BrokerIncarnation, Command, DirectoryAssignment,
     DirectoryId, Election, Envelope, FeatureLevel, LeaderEpoch, LogTime, MIN_INSYNC_REPLICAS,
-    PartitionId, RejectionCode, SetLogComparison, SetQuarantine, TopicId, UpdateLeader, audit,
-    balance,
+    PartitionId, RejectionCode, SetLogComparison, SetQuarantine, UpdateLeader, audit, balance,
 };
 use uuid::Uuid;
 
 use super::Questions;
 use super::elector::Elector;
-use crate::fixtures::restart;
+use crate::fixtures::{Node, restart};
+use crate::removals::Removals;
 
+mod divergence;
 mod rounds;
 
 const TIMEOUT: u64 = 300;
@@ -34,6 +34,8 @@ struct Scene {
     elector: Elector,
     /// What each broker responds, if anything.
     logs: [Option<LogEnd>; 3],
+    /// What each broker responds to a question about an earlier epoch.
+    earlier_parts: [Option<LogEnd>; 3],
     /// The latest audit event.
     event: String,
 }
@@ -72,6 +74,7 @@ impl Scene {
             cluster,
             elector: Elector::default(),
             logs: [end(0, 5), end(0, 8), end(0, 9)].map(Some),
+            earlier_parts: [None; 3],
             event: String::new(),
         }
     }
@@ -92,6 +95,15 @@ impl Scene {
         lines.retain(|line| line.kind != EventKind::LogComparisonSet);
         if let Some(event) = lines.last() {
             self.event = event.to_string();
+        }
+    }
+
+    /// Lets the broker confirm the removal of replicas.
+    fn heartbeat(&mut self, id: u32) {
+        let node = Node::controller(self.cluster.clone());
+        let heartbeats = [(BrokerId(id), self.cluster.image.kafka_offset())].into();
+        for command in Removals::default().step(node.local(), &heartbeats) {
+            self.run(command);
         }
     }
 
@@ -138,6 +150,7 @@ impl Scene {
         let mut scene = Self::new();
         scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
         scene.run(reassign("t", 0, &[1]));
+        scene.heartbeat(1);
         scene.run(reassign("t", 0, &[1, 2, 3]));
         scene.cluster.set_isr("t", 0, &[1, 2]);
         scene.logs = [Some(end(0, 5)), Some(end(0, 8)), None];
@@ -178,7 +191,8 @@ impl Scene {
     fn respond(&mut self, questions: Questions) {
         let image = &self.cluster.image;
         for (broker, keys) in questions {
-            if let Some(end) = self.logs[broker.0 as usize - 1] {
+            let logs = keys[0].up_to.map_or(self.logs, |_| self.earlier_parts);
+            if let Some(end) = logs[broker.0 as usize - 1] {
                 self.elector.record(image, broker, keys[0], end);
             }
         }
@@ -204,7 +218,7 @@ impl Scene {
 }
 
 #[test]
-fn longest_log_is_by_epoch_and_then_by_offset() {
+fn of_replicas_that_left_together_the_longest_log_wins() {
     let expired = |offset| LogEnd {
         epoch: None,
         offset,
@@ -405,6 +419,7 @@ fn single_replica_on_a_new_disk_waits_for_its_unfinished_copy() {
     let mut scene = Scene::new();
     scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
     scene.run(reassign("t", 0, &[1]));
+    scene.heartbeat(1);
     scene.run(reassign("t", 0, &[1, 2]));
     scene.tick(0);
     scene.cut_power();
@@ -491,6 +506,7 @@ fn changed_move_keeps_the_added_replicas_until_their_logs_are_compared() {
         scene.cluster.unfence(3);
         scene.cluster.set_isr("t", 0, &[2]);
         scene.cluster.set_isr("t", 0, &[&[2], last].concat());
+        scene.heartbeat(1);
         let row = scene.cluster.partition("t", 0);
         assert_eq!((&row.replicas, &row.reassignment), (&brokers(last), &None));
     }
@@ -529,6 +545,7 @@ fn cancelled_move_ends_when_its_eligible_replica_returns() {
     scene.register(2);
     scene.run(reassign("t", 0, &[]));
     scene.cluster.unfence(1);
+    scene.heartbeat(1);
     let row = scene.cluster.partition("t", 0);
     assert_eq!((&row.replicas, &row.reassignment), (&brokers(&[1]), &None));
 }
@@ -540,15 +557,6 @@ fn offline_move_waits_for_the_replicas_that_are_absent() {
     let waits = waits(&scene.cluster.image, &scene.cluster.partition("t", 0));
     let awaited: Vec<_> = waits.iter().map(|it| it.broker_id).collect();
     assert_eq!(awaited, brokers(&[3]));
-}
-
-#[test]
-fn preview_rejects_the_cancel_of_an_offline_move_at_level_8() {
-    for (level, can_revert) in [(8, false), (9, true)] {
-        let cluster = offline_move(FeatureLevel(level), "t", TopicId(Uuid::from_u128(100)));
-        let preview = reassignment("t", 0, &[]).preview(&cluster.image, &cluster.partition("t", 0));
-        assert_eq!(preview.is_ok(), can_revert, "level {level}");
-    }
 }
 
 #[test]
@@ -588,6 +596,59 @@ fn election_without_a_current_choice_is_rejected() {
             (EligibleLeadersNotAvailable, "type".into())
         );
     }
+}
+
+#[test]
+fn automatic_election_is_rejected_once_the_topic_forbids_it() {
+    for compares_logs in [true, false] {
+        let mut scene = Scene::new();
+        scene.run(compare(compares_logs));
+        scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
+        scene.cluster.set_isr("t", 0, &[1]);
+        scene.cluster.fence(1);
+        scene.run(set("t", UNCLEAN, "true"));
+        scene.ask(Duration::ZERO);
+        let image = &scene.cluster.image;
+        let mut operations = scene.elector.due(image, Duration::ZERO, Duration::ZERO);
+        operations.extend(balance::unclean_elections(image));
+        let election = Command::Batch(Batch { operations });
+        for (is_allowed, has_leader) in [("false", false), ("true", true)] {
+            scene.run(set("t", UNCLEAN, is_allowed));
+            scene.run(election.clone());
+            assert_eq!(scene.leader().is_some(), has_leader, "{compares_logs}");
+        }
+    }
+}
+
+#[test]
+fn replica_that_was_added_while_its_broker_was_down_is_not_awaited() {
+    for (was_alive, leader) in [(false, Some(2)), (true, None)] {
+        let mut scene = Scene::new();
+        scene.run(reassign("t", 0, &[1, 2]));
+        scene.heartbeat(1);
+        scene.cluster.fence(3);
+        scene.tick(0);
+        scene.run(reassign("t", 0, &[1, 2, 3]));
+        if was_alive {
+            scene.cluster.unfence(3);
+        }
+        scene.run(Command::FenceBrokers(scene.cluster.sessions(&[1, 2, 3])));
+        for id in [1, 2] {
+            scene.register(id);
+            scene.cluster.unfence(id);
+        }
+        assert_eq!(scene.tick(1), leader);
+    }
+}
+
+#[test]
+fn move_to_the_only_survivor_completes_without_an_isr_change() {
+    let mut scene = Scene::with_lonely_leader(5);
+    scene.crash_leader(5);
+    assert_eq!(scene.tick(10), Some(1));
+    scene.run(reassign("t", 0, &[1]));
+    scene.heartbeat(1);
+    assert_eq!(scene.cluster.partition("t", 0).replicas, brokers(&[1]));
 }
 
 #[test]

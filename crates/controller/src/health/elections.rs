@@ -109,7 +109,15 @@ pub(super) fn assess(health: &mut BrokerHealth, seen: &HealthObservations<'_>) {
 
 fn uncompared(image: &Image, connection: ConnectionState) -> Option<BrokerProblem> {
     let kafka_brokers = image.brokers().filter(|it| it.kafka.is_some()).count();
-    let reason = why_logs_are_not_compared(image, connection).filter(|_| kafka_brokers > 1)?;
+    if kafka_brokers < 2 {
+        return None;
+    }
+    if image.compares_logs() && image.feature_level() < FeatureLevel::CONFIRMED_REMOVALS {
+        let summary = "below feature level 10, a move or an election after a crash can lose \
+                       records that a replica still has";
+        return Some(Elections.finding(summary, HELP));
+    }
+    let reason = why_logs_are_not_compared(image, connection)?;
     let summary = "unclean elections do not compare the replicas' logs, so a power cut can lose \
                    records that a replica still has";
     let mut finding = Elections.finding(summary, HELP);

@@ -66,7 +66,12 @@ impl Progress {
             None => running > 0 || self.bar.elapsed() >= LINE_INTERVAL,
         };
         // Catching up is normal, so it is worth a line only once nothing else happens.
-        let is_unusual = |wait: &JobWait| wait.reason != WaitReason::CatchingUp;
+        let is_unusual = |wait: &JobWait| {
+            !matches!(
+                wait.reason,
+                WaitReason::CatchingUp | WaitReason::Unconfirmed
+            )
+        };
         if !self.bar.is_hidden() {
             let bytes = copy.copied_bytes.zip(copy.bytes).filter(|_| text.is_some());
             let (position, length) = bytes.unwrap_or((done, total));

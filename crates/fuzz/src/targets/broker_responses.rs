@@ -84,6 +84,7 @@ fn inquire(mut rest: &[u8]) -> Result<Inquiry, ClientError> {
         reassignment: None,
         eligible: None,
         directories: Directories::default(),
+        departures: Box::default(),
     };
     let mut inquiry = Inquiry::default();
     inquiry.add("a", &partition, None);

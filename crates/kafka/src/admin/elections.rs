@@ -63,7 +63,9 @@ pub(crate) fn elect_leaders(
 /// Lists the partitions that need the election, so that the others cost no log entry.
 fn due(image: &Image, topic: &Topic, election: Election) -> TopicPartitions {
     let is_due = |row: &Partition| match election {
-        Election::Unclean | Election::LongestLog(_) => row.leader.is_none(),
+        Election::Unclean | Election::LongestLog(_) | Election::Automatic(_) => {
+            row.leader.is_none()
+        }
         Election::Preferred | Election::Designated(_) => !row.has_preferred_leader(),
     };
     let rows = image.partitions_of(topic.id).filter(|row| is_due(row));

@@ -237,6 +237,7 @@ impl AdoptedPartition {
             reassignment: None,
             eligible: Eligible::new(Vec::new(), Some(self.leader)),
             directories: directories::place(image, Some(&**old), &self.replicas),
+            departures: old.departures.clone(),
             ..**old
         };
         let new = elect(image, &row, |id| image.is_running(id));

@@ -305,6 +305,7 @@ pub(super) fn new_partition(
         topic_id: topic.id,
         partition_id,
         directories: directories::place(image, None, &replicas),
+        departures: Box::default(),
         replicas,
         leader,
         isr,

@@ -7,7 +7,7 @@ use crate::directories::is_offline;
 use crate::election::{LeaderAndIsr, elect, revise};
 use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch, PartitionEpoch, PartitionId};
 use crate::image::Image;
-use crate::longest_log::{self, LogChoice};
+use crate::longest_log::{self, Coverage, LogChoice};
 use crate::partition::{LeaderRecovery, Partition};
 use crate::rejection::{Rejection, RejectionCause, RejectionCode};
 use crate::reply::Reply;
@@ -40,12 +40,27 @@ pub enum Election {
     /// An unclean election whose winner the controller has chosen. Where logs are compared, the
     /// controller replaces every [`Self::Unclean`] with this.
     LongestLog(LogChoice),
+    /// An unclean election that no client has requested, with the winner if logs are compared. It
+    /// takes place only if the topic's config still allows it.
+    Automatic(Option<LogChoice>),
+}
+
+impl Election {
+    /// Returns the result of the comparison of logs, if there was one.
+    pub fn choice(self) -> Option<LogChoice> {
+        match self {
+            Self::LongestLog(choice) => Some(choice),
+            Self::Automatic(choice) => choice,
+            Self::Preferred | Self::Unclean | Self::Designated(_) => None,
+        }
+    }
 }
 
 impl Body for UpdateLeader {
     fn since(&self) -> FeatureLevel {
         match self.election {
             Election::LongestLog(_) => FeatureLevel::LONGEST_LOG,
+            Election::Automatic(_) => FeatureLevel::AUTOMATIC_ELECTIONS,
             Election::Preferred | Election::Unclean | Election::Designated(_) => FeatureLevel::ZERO,
         }
     }
@@ -61,6 +76,7 @@ impl UpdateLeader {
             Election::Designated(broker) => designated(context.image, partition, broker)?,
             Election::Unclean => unclean(context.image, partition, None)?,
             Election::LongestLog(choice) => unclean(context.image, partition, Some(choice))?,
+            Election::Automatic(choice) => automatic(context.image, partition, choice)?,
         };
         Ok(Decision::for_partition(
             partition,
@@ -121,6 +137,20 @@ fn designated(
     let rule = format!("the broker {obstacle}");
     let code = RejectionCode::IneligibleReplica;
     Err(Rejection::new(code, "brokerId", broker, &rule).due_to(cause))
+}
+
+fn automatic(
+    image: &Image,
+    partition: &Partition,
+    choice: Option<LogChoice>,
+) -> Result<LeaderAndIsr, Rejection> {
+    let is_complete = choice.is_some_and(|choice| choice.coverage == Coverage::Complete);
+    if is_complete || longest_log::has_fallback(image, partition) {
+        return unclean(image, partition, choice);
+    }
+    let rule = "the topic no longer allows an automatic unclean election";
+    let code = RejectionCode::EligibleLeadersNotAvailable;
+    Err(Rejection::new(code, "type", "UNCLEAN", rule))
 }
 
 fn unclean(
@@ -209,11 +239,12 @@ impl Wire for UpdateLeader {
     type Message = message::UpdateLeader;
 
     fn to_message(&self) -> message::UpdateLeader {
-        let (election, designated, choice) = match self.election {
-            Election::Preferred => (1, 0, None),
-            Election::Unclean => (2, 0, None),
-            Election::Designated(broker) => (3, broker.0, None),
-            Election::LongestLog(choice) => (4, 0, Some(choice.to_message())),
+        let (election, designated) = match self.election {
+            Election::Preferred => (1, 0),
+            Election::Unclean => (2, 0),
+            Election::Designated(broker) => (3, broker.0),
+            Election::LongestLog(_) => (4, 0),
+            Election::Automatic(_) => (5, 0),
         };
         message::UpdateLeader {
             topic: self.topic.to_message(),
@@ -222,7 +253,7 @@ impl Wire for UpdateLeader {
             designated,
             leader_epoch: self.leader_epoch.to_message(),
             partition_epoch: self.partition_epoch.to_message(),
-            choice,
+            choice: self.election.choice().map(|choice| choice.to_message()),
         }
     }
 
@@ -232,6 +263,7 @@ impl Wire for UpdateLeader {
             2 => Election::Unclean,
             3 => Election::Designated(BrokerId(message.designated)),
             4 => Election::LongestLog(Wire::from_message(present("log choice", message.choice)?)?),
+            5 => Election::Automatic(message.choice.map(Wire::from_message).transpose()?),
             other => return Err(DecodeError::UnknownEntry(format!("election type {other}"))),
         };
         Ok(Self {

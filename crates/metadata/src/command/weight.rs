@@ -48,6 +48,7 @@ impl Command {
             Self::AlterScramCredentials(it) => SECURITY_ROWS * (it.upsert.len() + it.delete.len()),
             Self::AlterClientQuotas(it) => SECURITY_ROWS * it.entities.len(),
             Self::AdoptReplicas(it) => it.partitions.len(),
+            Self::DropReplicas(it) => it.confirmations.len(),
             Self::UnregisterBroker(_) => UNBOUNDED,
             _ => 0,
         };

@@ -29,7 +29,11 @@ pub(crate) fn size(row: &Partition) -> usize {
         0 => 0,
         length => key_len(11) + encoded_len_varint(length as u64) + length,
     };
-    topic + lists + leader + numbers + reassignment + eligible + directories
+    let departures = row.departures.iter();
+    let departures: usize = departures
+        .map(|it| message::encoded_len(12, &it.to_message()))
+        .sum();
+    topic + lists + leader + numbers + reassignment + eligible + directories + departures
 }
 
 /// Encodes the row as a `Partition` message.
@@ -59,6 +63,9 @@ pub(crate) fn write(row: &Partition, buffer: &mut impl BufMut) {
         encode_key(11, WireType::LengthDelimited, buffer);
         encode_varint(directories.len() as u64, buffer);
         buffer.put_slice(directories);
+    }
+    for departure in &row.departures {
+        message::encode(12, &departure.to_message(), buffer);
     }
 }
 
@@ -143,6 +150,7 @@ mod tests {
             moving in prop::option::of((brokers(), brokers())),
             eligible in brokers(), last_leader in prop::option::of(number()),
             directories in prop::collection::vec(prop::option::of(any::<u128>()), 0..12),
+            departures in prop::collection::vec((number(), number()), 0..4),
         ) -> Partition {
             Partition {
                 topic_id: TopicId(Uuid::from_u128(topic)),
@@ -156,6 +164,7 @@ mod tests {
                 reassignment: moving.map(|(original, target)| Box::new(crate::Reassignment { original, target })),
                 eligible: crate::Eligible::new(eligible, last_leader.map(BrokerId)),
                 directories: directories.into_iter().map(|id| id.map(crate::DirectoryId::from_u128)).collect(),
+                departures: departures.into_iter().map(|(broker, epoch)| crate::Departure { broker: BrokerId(broker), leader_epoch: LeaderEpoch(epoch) }).collect(),
             }
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::changes::Change;
-use crate::command::{Command, Election};
+use crate::command::Command;
 use crate::envelope::Envelope;
 use crate::ids::{FeatureLevel, LogTime};
 use crate::image::Image;
@@ -148,7 +148,7 @@ pub(crate) fn record(image: &Image, envelope: &Envelope, changes: &[Change]) -> 
 fn coverages(image: &Image, mut command: Command) -> BTreeMap<PartitionKey, Coverage> {
     let mut found = BTreeMap::new();
     for update in command.elections_mut() {
-        if let Election::LongestLog(choice) = update.election
+        if let Some(choice) = update.election.choice()
             && let Some(topic) = image.topic(&update.topic)
         {
             found.insert((topic.id, update.partition_id), choice.coverage);

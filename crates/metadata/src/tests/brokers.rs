@@ -102,7 +102,11 @@ fn enabled_flags_must_be_supported_by_every_broker() {
             off: flags(off),
         })
     };
-    cluster.expect(Command::RegisterBroker(supporting(1, 9, &["x"])));
+    cluster.expect(Command::RegisterBroker(supporting(
+        1,
+        FeatureLevel::MAX.0,
+        &["x"],
+    )));
     cluster.expect_rejection(switch(&["x", "y"], &[]), FeatureUpdateFailed, "flags");
     cluster.expect_rejection(switch(&["x"], &["x"]), InvalidRequest, "flags");
     assert_eq!(cluster.expect(switch(&["x"], &["y"])), Reply::FlagsSet(1));

@@ -1,6 +1,5 @@
 //! The rules for sessions that apply only to Kafka brokers.
 
-use dmq_metadata::fixtures::reassign;
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
 use dmq_metadata::{
     BrokerId, BrokerIncarnation, BrokerSession, Command, DirectoryId, EnableKafka, NodeId,
@@ -82,33 +81,6 @@ fn crash(runtime: &mut Runtime, node: usize, broker: u32) {
 fn fail_over(runtime: &mut Runtime) -> usize {
     runtime.kill(0);
     elect_another(runtime)
-}
-
-#[test]
-fn cancel_waits_until_a_silent_kafka_broker_responds_or_is_fenced() {
-    let is_admitted = |runtime: &mut Runtime, node| {
-        let pending = runtime.propose(node, reassign("t", 0, &[]), Ack::Applied);
-        runtime.wait_for_response(&pending);
-        pending.is_done()
-    };
-    let run_without_broker_5 = |runtime: &mut Runtime, node, ticks| {
-        for _ in 0..ticks {
-            runtime.tick();
-            (1..=4).for_each(|broker| assert!(serves(runtime, node, broker, None)));
-        }
-    };
-    let mut runtime = serving();
-    assert!(is_admitted(&mut runtime, 0));
-    let node = fail_over(&mut runtime);
-    run_without_broker_5(&mut runtime, node, 1);
-    assert!(!is_admitted(&mut runtime, node), "after a failover");
-    assert!(serves(&mut runtime, node, 5, None));
-    assert!(is_admitted(&mut runtime, node));
-    run_without_broker_5(&mut runtime, node, SESSION / 2 + 1);
-    assert!(!is_admitted(&mut runtime, node), "after half a timeout");
-    run_without_broker_5(&mut runtime, node, SESSION);
-    assert!(row(&runtime, node, 5).fenced);
-    assert!(is_admitted(&mut runtime, node));
 }
 
 #[test]

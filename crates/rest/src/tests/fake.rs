@@ -102,11 +102,7 @@ impl FakeMember {
 
     /// Resets the state to an empty image at `level`.
     pub(super) fn reset_to_level(&self, level: FeatureLevel) {
-        self.reset_to(image_at(level));
-    }
-
-    pub(super) fn reset_to(&self, image: Image) {
-        *self.image.lock().unwrap() = image;
+        *self.image.lock().unwrap() = image_at(level);
     }
 
     /// Starts a new incarnation, as a forced recovery does.

@@ -18,7 +18,7 @@ use super::statements::{
     DELETE_TOPICS,
 };
 use crate::sql::{
-    directories_text, features_text, fingerprint_text, kafka_text, listeners_text,
+    departures_text, directories_text, features_text, fingerprint_text, kafka_text, listeners_text,
     reassignment_lists, settings, signed, stale_settings,
 };
 use crate::store::Claim;
@@ -206,6 +206,7 @@ fn partition_columns<'r, C: Columns<&'r Partition>>(table: C) -> C {
             row.last_known_leader().map(|id| i64::from(id.0))
         })
         .column("log_directories", directories_text)
+        .column("isr_departures", departures_text)
 }
 
 fn setting_columns<'r, C: Columns<(Uuid, &'r str, &'r str)>>(table: C) -> C {

@@ -2,7 +2,9 @@
 
 use dmq_metadata::kafka::{BrokerFeature, Registration};
 use dmq_metadata::quarantine::{Origin, Quarantine, Stage};
-use dmq_metadata::{Broker, Directories, DirectoryId, Partition, WallTime};
+use dmq_metadata::{
+    Broker, BrokerId, Departure, Directories, DirectoryId, LeaderEpoch, Partition, WallTime,
+};
 use serde_json::{Value, json};
 
 use super::{SqlError, SqlRow};
@@ -15,6 +17,13 @@ pub(crate) fn directories_text(partition: &Partition) -> Option<String> {
     }
     let shown = |id: Option<DirectoryId>| Value::from(id.as_ref().map(DirectoryId::to_string));
     Some(directories.iter().map(shown).collect::<Value>().to_string())
+}
+
+/// Encodes the `isr_departures` column of `partitions`.
+pub(crate) fn departures_text(partition: &Partition) -> Option<String> {
+    let shown = |it: &Departure| json!({"brokerId": it.broker.0, "leaderEpoch": it.leader_epoch.0});
+    let departures = partition.departures.iter();
+    (departures.len() > 0).then(|| departures.map(shown).collect::<Value>().to_string())
 }
 
 /// Encodes the `kafka` column of `brokers`.
@@ -56,6 +65,19 @@ pub(super) fn directories(row: &impl SqlRow) -> Result<Directories, SqlError> {
     let expected = "expected a list of UUIDs and nulls";
     let found: Option<Directories> = nullable(row, "log_directories", expected, parse)?;
     Ok(found.unwrap_or_default())
+}
+
+pub(super) fn departures(row: &impl SqlRow) -> Result<Box<[Departure]>, SqlError> {
+    let number = |value: &Value| u32::try_from(value.as_u64()?).ok();
+    let departure = |value: &Value| {
+        Some(Departure {
+            broker: BrokerId(number(&value["brokerId"])?),
+            leader_epoch: LeaderEpoch(number(&value["leaderEpoch"])?),
+        })
+    };
+    let parse = |value: &Value| value.as_array()?.iter().map(departure).collect();
+    let expected = "expected a list of broker IDs with leader epochs";
+    Ok(nullable(row, "isr_departures", expected, parse)?.unwrap_or_default())
 }
 
 type KafkaColumn = (Option<Box<Registration>>, Option<Box<Quarantine>>);

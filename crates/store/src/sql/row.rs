@@ -51,6 +51,7 @@ pub(super) fn partition(row: &impl SqlRow, level: FeatureLevel) -> Result<Partit
         reassignment: None,
         eligible: None,
         directories: Directories::default(),
+        departures: Box::default(),
     };
     if level >= FeatureLevel::CONTROLLER_WORK {
         partition.reassignment = reassignment(row)?;
@@ -61,6 +62,9 @@ pub(super) fn partition(row: &impl SqlRow, level: FeatureLevel) -> Result<Partit
             optional_broker(row, "last_known_leader")?,
         );
         partition.directories = kafka_json::directories(row)?;
+    }
+    if level >= FeatureLevel::DEPARTURES {
+        partition.departures = kafka_json::departures(row)?;
     }
     Ok(partition)
 }

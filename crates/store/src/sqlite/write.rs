@@ -6,8 +6,8 @@ use rusqlite::{Connection, Result, params, params_from_iter};
 
 use super::insert::insert;
 use crate::sql::{
-    directories_text, features_text, fingerprint_text, kafka_text, listeners_text, nonce_text,
-    reassignment_lists, settings, signed, stale_settings,
+    departures_text, directories_text, features_text, fingerprint_text, kafka_text, listeners_text,
+    nonce_text, reassignment_lists, settings, signed, stale_settings,
 };
 use crate::store::Claim;
 use crate::{Checkpoint, RowChanges, SCHEMA_VERSION};
@@ -21,7 +21,7 @@ const PUT_CONFIG: &str = "REPLACE INTO topic_configs (topic_id, name, value)";
 const PUT_PARTITION: &str = "
     REPLACE INTO partitions
         (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering, original_replicas,
-         target_replicas, eligible_leader_replicas, last_known_leader, log_directories)";
+         target_replicas, eligible_leader_replicas, last_known_leader, log_directories, isr_departures)";
 const PUT_BROKER: &str = "
     REPLACE INTO brokers
         (broker_id, broker_epoch, incarnation_id, host, port, rack, fenced, registered_at_ms, registered_index, listeners,
@@ -187,6 +187,7 @@ fn put_partitions(connection: &Connection, rows: &RowChanges) -> Result<()> {
             list(row.eligible_replicas()),
             row.last_known_leader().map(|id| id.0),
             directories_text(row),
+            departures_text(row),
         ])
     })
 }

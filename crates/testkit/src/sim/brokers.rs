@@ -98,6 +98,8 @@ pub(super) struct SimBroker {
     /// The epoch of its last controlled shutdown.
     stopped: Option<BrokerEpoch>,
     read: LogIndex,
+    /// The end of its metadata log.
+    pub(super) read_offset: u64,
 }
 
 impl SimBroker {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use dmq_controller::balancer::{self, Balancer};
 use dmq_controller::crashes::{ConnectionId, CrashDetector, ProbeOutcome, ports_of};
 use dmq_controller::elections::{ConnectionSettings, Elections, Found, Probe, SHORT_WAIT};
+use dmq_controller::removals::{Heartbeats, Removals};
 use dmq_controller::stalls::{
     self, Contacts, Finding, Mode, Observations, Question, Reading, StallDetector, Timeouts,
 };
@@ -50,6 +51,7 @@ pub(super) struct Tenure {
     pub(super) term: Term,
     balancer: Balancer,
     balanced_at: Duration,
+    removals: Removals,
     detector: StallDetector,
     stepped_at: Duration,
     pub(super) fetched: BTreeMap<BrokerId, u64>,
@@ -94,7 +96,10 @@ impl Controller {
             commands: self.elect(around),
         };
         if let Some(tenure) = &mut self.tenure {
-            tenure.hear_brokers(around, rng);
+            let heartbeats = tenure.hear_brokers(around, rng);
+            decisions
+                .commands
+                .extend(tenure.removals.step(around.local, &heartbeats));
             tenure.collect_sizes(around);
             decisions.commands.extend(tenure.detect_stalls(around)?);
             decisions.commands.extend(tenure.balance(around.local));
@@ -215,6 +220,7 @@ impl Tenure {
             term,
             balancer: Balancer::new(now),
             balanced_at: now,
+            removals: Removals::default(),
             detector: StallDetector::default(),
             stepped_at: Duration::ZERO,
             fetched: BTreeMap::new(),
@@ -227,7 +233,8 @@ impl Tenure {
         }
     }
 
-    fn hear_brokers(&mut self, around: &Surroundings<'_>, rng: &mut Rng) {
+    fn hear_brokers(&mut self, around: &Surroundings<'_>, rng: &mut Rng) -> Heartbeats {
+        let mut heartbeats = Heartbeats::new();
         let Surroundings {
             local,
             now,
@@ -237,6 +244,7 @@ impl Tenure {
         for (id, broker) in cluster.brokers.iter().filter(|_| around.is_current) {
             if broker.health.responds() && is_heartbeat_due(*id, now) {
                 self.heartbeats.insert(*id, local.now);
+                heartbeats.insert(*id, broker.read_offset);
             }
             // Brokers take different times to find a new controller, and leave a deposed one.
             let odds = if self.fetched.contains_key(id) {
@@ -254,6 +262,7 @@ impl Tenure {
         for question in self.questions.extract_if(.., |_| rng.chance(900)) {
             self.readings.extend(cluster.offsets(&question, local.now));
         }
+        heartbeats
     }
 
     fn collect_sizes(&mut self, around: &Surroundings<'_>) {

@@ -35,6 +35,7 @@ fn row(leader: Option<u32>, leader_epoch: u32) -> Partition {
         reassignment: None,
         eligible: None,
         directories: Directories::default(),
+        departures: Box::default(),
     }
 }
 

@@ -79,6 +79,7 @@ pub(super) fn partition(topic_id: TopicId, number: u32, row: PartitionRow) -> Pa
         topic_id,
         partition_id: PartitionId(number),
         directories: directories.collect(),
+        departures: Box::default(),
         replicas: row.replicas.into_vec(),
         isr: row.isr.into_vec(),
         leader: row.leader,

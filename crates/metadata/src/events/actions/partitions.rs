@@ -136,6 +136,8 @@ fn replica_change(command: &Command, old: &Partition, new: &Partition) -> Option
     Some(match (&old.reassignment, &new.reassignment) {
         _ if matches!(command, Command::AdoptReplicas(_)) => EventKind::ReplicasAdopted,
         (before, after) if before == after && old.replicas == new.replicas => return None,
+        // The request that abandoned this copy had its own event.
+        (_, Some(_)) if matches!(command, Command::DropReplicas(_)) => return None,
         (_, Some(after)) if is_reverting(after) => EventKind::ReassignmentCancelled,
         (_, Some(_)) => EventKind::ReassignmentStarted,
         (Some(before), None) if new.replicas == before.original => {

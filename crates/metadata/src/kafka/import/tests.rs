@@ -62,6 +62,7 @@ fn partition() -> Partition {
         reassignment: None,
         eligible: None,
         directories: Directories::default(),
+        departures: Box::default(),
     }
 }
 

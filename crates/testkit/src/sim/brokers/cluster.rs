@@ -87,6 +87,7 @@ impl Cluster {
             let fetches = broker.health.fetches_metadata();
             if fetches && !is_late {
                 broker.read = image.index();
+                broker.read_offset = image.kafka_offset();
             } else if is_late || self.has_outages || broker.health == Health::Down {
                 // Without metadata, it cannot follow a new leader.
                 if !fetches && now >= broker.sick_since + 2 * SECOND {
@@ -129,7 +130,9 @@ impl Cluster {
     ) -> Result<Vec<Command>, Violation> {
         let mut proposals = Vec::new();
         for ((topic, _), partition) in &mut self.partitions {
-            let produced = if *topic == IDLE {
+            // A leader that always writes never commits an earlier epoch's records by themselves.
+            let is_quiet = self.has_outages && *topic != BUSY && partition.is_quiet(rng);
+            let produced = if *topic == IDLE || is_quiet {
                 0
             } else if !self.has_outages && rng.once_in(200) {
                 20_000

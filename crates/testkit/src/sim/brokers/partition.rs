@@ -29,6 +29,9 @@ pub(super) struct SimPartition {
     offline_since: u64,
     /// The replicas whose records the guarantees allow the next leader to lack.
     excused: BTreeSet<BrokerId>,
+    /// The brokers that have crashed since the row last changed.
+    newly_crashed: BTreeSet<BrokerId>,
+    is_quiet: bool,
 }
 
 #[derive(Debug)]
@@ -38,8 +41,8 @@ struct Replica {
     log: Log,
     /// `None` unless it believes that it leads.
     leadership: Option<Leadership>,
-    /// Whether it has copied records since its broker was fenced, which the guarantees except.
-    has_copied_while_fenced: bool,
+    /// How many of its acknowledged records it had while it was in sync.
+    in_sync_records: u64,
     /// Whether it has crashed since it last caught up with a leader.
     has_crashed: bool,
     /// When it was last unable to report its log.
@@ -78,7 +81,7 @@ impl SimPartition {
             row: Arc::clone(row),
             log: Log::default(),
             leadership: None,
-            has_copied_while_fenced: false,
+            in_sync_records: 0,
             has_crashed: false,
             absent_at: now,
         });
@@ -98,7 +101,6 @@ impl SimPartition {
         });
         let has_more = |(other, it): &(&BrokerId, &Replica)| {
             row.is_replica(**other)
-                && !it.has_copied_while_fenced
                 && !self.excused.contains(*other)
                 && it.log.shared(&self.acknowledged) > kept
         };
@@ -119,7 +121,14 @@ impl SimPartition {
             replica.log = replica.log.prefix(replica.log.end() * kept / 1_000);
             replica.leadership = None;
             replica.has_crashed = true;
+            self.newly_crashed.insert(id);
         }
+    }
+
+    /// Whether the producers write nothing in this step. They pause for minutes at a time.
+    pub(super) fn is_quiet(&mut self, rng: &mut Rng) -> bool {
+        self.is_quiet ^= rng.once_in(if self.is_quiet { 400 } else { 40 });
+        self.is_quiet
     }
 
     /// Lets each broker that believes it leads append `produced` records and serve its followers.
@@ -137,7 +146,12 @@ impl SimPartition {
             let Some(mut leader) = self.replicas.remove(id) else {
                 continue;
             };
-            leader.has_copied_while_fenced &= image.broker(*id).is_some_and(|it| it.fenced);
+            let held = leader.log.shared(&self.acknowledged);
+            let (topic, partition) = leader.row.key();
+            let row = image.partition(topic, partition);
+            if held < leader.in_sync_records || row.is_some_and(|row| row.is_in_sync(*id)) {
+                leader.in_sync_records = held;
+            }
             if !brokers[id].health.fetches_metadata() || !image.is_running(*id) {
                 leader.absent_at = now;
             }
@@ -189,8 +203,6 @@ impl SimPartition {
             replica.log = leader.log.prefix(shared + records);
             let end = replica.log.end();
             replica.has_crashed &= end < leader.log.end();
-            replica.has_copied_while_fenced |=
-                end > shared && image.broker(id).is_some_and(|it| it.fenced);
             let caught_up_at = match leadership.followers.get(&id) {
                 _ if end == leader.log.end() => now,
                 Some(before) => before.caught_up_at,
@@ -247,6 +259,7 @@ impl SimPartition {
         now: u64,
     ) -> Result<(), Violation> {
         let is_running = |id: &BrokerId| brokers[id].health != Health::Down;
+        self.check_removal(command, image, [old, new])?;
         if let Command::UpdatePartition(update) = command {
             // A real leader has waited for a new member ever since it proposed the change.
             for id in new.isr.iter().filter(|id| !old.is_in_sync(**id)) {
@@ -265,12 +278,19 @@ impl SimPartition {
         let allows_unclean = image.allows_unclean(new.topic_id);
         let has_timed_out = now >= self.offline_since + ELECTION_WAIT;
         let is_unclean = new.is_unclean_successor_of(old);
+        let winner = new.leader.and_then(|id| self.replicas.get(&id));
         for (&id, replica) in &self.replicas {
+            let is_absent = now < replica.absent_at + REPORT_TIME;
+            let is_out_of_sync = winner.is_some_and(|winner| {
+                let has_diverged =
+                    !winner.log.contains(&replica.log) && !replica.log.contains(&winner.log);
+                replica.in_sync_records <= winner.log.shared(&self.acknowledged)
+                    && (is_absent || has_diverged)
+            });
             // An eligible replica is awaited without limit.
-            let is_given_up = has_timed_out
-                && now < replica.absent_at + REPORT_TIME
-                && !old.has_committed_records(id);
-            if allows_unclean || (is_unclean && (is_given_up || !image.compares_logs())) {
+            let is_given_up = has_timed_out && is_absent && !old.has_committed_records(id);
+            let is_excepted = is_given_up || is_out_of_sync || !image.compares_logs();
+            if allows_unclean || (is_unclean && is_excepted) {
                 self.excused.insert(id);
             }
         }
@@ -284,6 +304,30 @@ impl SimPartition {
         {
             return Err(format!(
                 "an in-sync replica lacks acknowledged records after {command:?}: {new:?}, {self:?}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Checks that no replica leaves with the last copy of a record, unless the one that confirmed
+    /// that has crashed afterwards.
+    fn check_removal(
+        &mut self,
+        command: &Command,
+        image: &Image,
+        [old, new]: [&Arc<Partition>; 2],
+    ) -> Result<(), Violation> {
+        let crashed = std::mem::take(&mut self.newly_crashed);
+        let was_confirmed_first = matches!(command, Command::DropReplicas(_))
+            && new.isr.iter().any(|id| crashed.contains(id));
+        let held = |row: &Partition| {
+            let replicas = row.replicas.iter().filter_map(|id| self.replicas.get(id));
+            replicas.map(|it| it.log.shared(&self.acknowledged)).max()
+        };
+        let is_promised = image.compares_logs() && !image.allows_unclean(new.topic_id);
+        if is_promised && !was_confirmed_first && held(new) < held(old) {
+            return Err(format!(
+                "{command:?} dropped the last copy of acknowledged records: {self:?}"
             ));
         }
         Ok(())
@@ -319,12 +363,11 @@ impl Replica {
                 follower.is_some_and(|it| it.fetched_at == now && it.end == self.log.end());
             *id == own
                 || (row.is_in_sync(*id) && now < caught_up_at + LAG_MAX)
-                || (has_just_caught_up
-                    && image.is_active(*id)
-                    && row.recovery == LeaderRecovery::Recovered)
+                || (has_just_caught_up && image.is_active(*id))
         };
         let isr: Vec<BrokerId> = row.replicas.iter().copied().filter(is_member).collect();
-        if isr == row.isr && row.recovery == LeaderRecovery::Recovered {
+        // A leader reports its recovery only with an ISR change.
+        if isr == row.isr {
             return None;
         }
         let member = |broker_id| IsrMember {
