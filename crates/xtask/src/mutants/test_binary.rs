@@ -17,7 +17,7 @@ const RUN_WITH_LIMITS: &str =
 const TRIES: [(&str, &str); 2] = [("walker", "20000"), ("sim", "60")];
 
 /// Packages and randomised tests, fastest first.
-const QUICK_FIRST: [&str; 12] = [
+const QUICK_FIRST: [&str; 13] = [
     "raft",
     "metadata",
     "rebalance",
@@ -30,6 +30,7 @@ const QUICK_FIRST: [&str; 12] = [
     "operator-core",
     "walker",
     "sim",
+    "model",
 ];
 
 /// A test binary.

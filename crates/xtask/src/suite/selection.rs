@@ -17,6 +17,7 @@ pub(super) fn suite_of(package: &str, target: &str) -> Option<&'static str> {
         ("operator-core", _) => "operator",
         ("store", "postgres") => "store",
         ("testkit", "sim" | "injected_faults") => "sim",
+        ("testkit", "model") => "model",
         ("testkit", "walker") => "walker",
         _ => return None,
     })

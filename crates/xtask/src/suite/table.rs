@@ -23,7 +23,7 @@ const PLAIN: Suite = Suite {
 };
 
 /// Within each lane, suites start in this order.
-pub(super) const SUITES: [Suite; 25] = [
+pub(super) const SUITES: [Suite; 26] = [
     Suite {
         name: "operator",
         about: "exhaustive searches and random walks of the operator's decisions",
@@ -84,6 +84,21 @@ pub(super) const SUITES: [Suite; 25] = [
         is_randomised: true,
         is_simulator: true,
         shows_output: true,
+        ..PLAIN
+    },
+    Suite {
+        name: "model",
+        about: "every state of small clusters, checked for lost records",
+        filters: &["--ignored"],
+        long: Form::whole(420),
+        short: Some(Form {
+            arguments: &["short::"],
+            ..Form::whole(90)
+        }),
+        is_simulator: true,
+        shows_output: true,
+        // A search can take 2 GiB.
+        threads: Some(1),
         ..PLAIN
     },
     Suite {
