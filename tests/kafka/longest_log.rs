@@ -199,7 +199,7 @@ async fn intact_leader_does_not_wait_for_a_follower_that_died_earlier() -> anyho
     cluster.test(steps).await
 }
 
-async fn get(cluster: &mut Cluster, path: &str) -> anyhow::Result<Value> {
+pub(crate) async fn get(cluster: &mut Cluster, path: &str) -> anyhow::Result<Value> {
     Ok(cluster.rest().await?.get(path).await?.success()?.json)
 }
 
@@ -238,7 +238,7 @@ async fn kill_all(cluster: &mut Cluster) -> anyhow::Result<usize> {
     Ok(usize::try_from(last.context("no last known leader")?)?)
 }
 
-fn halve(broker: &Broker, topic: &str) -> anyhow::Result<()> {
+pub(crate) fn halve(broker: &Broker, topic: &str) -> anyhow::Result<()> {
     let segment = replica(broker, topic)?.join(SEGMENT);
     let bytes = fs::read(&segment)?;
     Ok(fs::write(&segment, &bytes[..bytes.len() / 2])?)

@@ -8,6 +8,7 @@ mod cluster;
 mod comparison;
 mod connection;
 mod cordons;
+mod counterexamples;
 mod crashes;
 mod defaults;
 mod denied;
