@@ -4,6 +4,8 @@
 //! [`dmq_kafka::fetch::plan`] judges one fetch by the image. [`Positions`] remembers the fetches of
 //! a term, and derives the holds that the driver enforces and that the log stores.
 
+mod fetches;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -13,45 +15,16 @@ use dmq_metadata::kafka::{HOLDS_MAX, Hold, HoldCause};
 use dmq_metadata::{BrokerId, DirectoryId, FeatureLevel, Image, Term, UpdateKafkaHolds};
 use dmq_replica::HeldBroker;
 
+use self::fetches::FOREIGN_HELD_FOR;
+pub use self::fetches::{FetchState, LastFetch, Position};
 use crate::removals::Heartbeats;
 use crate::stalls::Contacts;
 
 /// How long a broker that has stopped fetching is still listed, as in Kafka.
 const LISTED_FOR: Duration = Duration::from_mins(5);
-/// How long a broker from another history stays held after its last fetch. No confirmation releases
-/// it, so stopping it must.
-const FOREIGN_HELD_FOR: Duration = Duration::from_secs(10);
 /// Bounds the memory that a client can use by inventing broker IDs. A registered broker is always
 /// recorded.
 const BROKERS_MAX: usize = 1_000;
-
-/// How the leader classified a fetch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FetchState {
-    CaughtUp,
-    Behind,
-    /// Sent to a snapshot. It does not fetch again until it has loaded that.
-    Snapshot,
-    /// Held, because a recovery or restore has lost its offset.
-    Lost,
-    /// Held, because its log is from another history.
-    Foreign,
-}
-
-/// A broker's last fetch.
-#[derive(Clone, Copy, Debug)]
-pub struct LastFetch {
-    pub directory: DirectoryId,
-    pub offset: u64,
-    pub state: FetchState,
-    pub at: Duration,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub struct Position {
-    pub last: LastFetch,
-    pub caught_up_at: Option<Duration>,
-}
 
 /// What [`Positions::review`] made of a fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,42 +52,6 @@ pub struct Positions {
     cleared_at: Option<Duration>,
     /// The held processes that the driver knows of.
     reported: Vec<HeldBroker>,
-}
-
-impl FetchState {
-    fn of(plan: &Plan, image: &Image) -> Option<Self> {
-        Some(if plan.is_held() {
-            if image.is_lost_offset(plan.offset) {
-                Self::Lost
-            } else {
-                Self::Foreign
-            }
-        } else if !plan.is_served() {
-            return None;
-        } else if plan.needs_snapshot() {
-            Self::Snapshot
-        } else if plan.offset == image.kafka_offset() {
-            Self::CaughtUp
-        } else {
-            Self::Behind
-        })
-    }
-}
-
-impl LastFetch {
-    fn is_served(&self) -> bool {
-        !matches!(self.state, FetchState::Lost | FetchState::Foreign)
-    }
-
-    /// A broker with a lost offset stays held while it is stopped, because its data is still at
-    /// risk.
-    fn is_held(&self, is_lost: impl Fn(u64) -> bool, now: Duration) -> bool {
-        match self.state {
-            FetchState::CaughtUp | FetchState::Behind | FetchState::Snapshot => false,
-            FetchState::Lost => is_lost(self.offset),
-            FetchState::Foreign => now.saturating_sub(self.at) < FOREIGN_HELD_FOR,
-        }
-    }
 }
 
 impl Positions {
@@ -406,7 +343,5 @@ impl Positions {
     }
 }
 
-#[cfg(test)]
-mod simulation;
 #[cfg(test)]
 mod tests;

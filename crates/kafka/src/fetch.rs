@@ -8,6 +8,8 @@
 //!    keeps the result for `FetchSnapshot`.
 //! 3. It sends what [`Plan::encode`] returns.
 
+mod request;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +26,7 @@ use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse, TopicName}
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
+use self::request::{partition_of, replica_of, wait_of};
 use crate::api::Responder;
 use crate::context::Context;
 use crate::epoch;
@@ -164,37 +167,6 @@ fn rejected(request: &FetchRequest, version: i16, error: ResponseError) -> Plan 
         responds_immediately: error == ResponseError::BrokerNotAvailable,
         outcome: Err(error),
     }
-}
-
-fn replica_of(request: &FetchRequest, version: i16) -> i32 {
-    if version >= 15 {
-        request.replica_state.replica_id.0
-    } else {
-        request.replica_id.0
-    }
-}
-
-fn wait_of(request: &FetchRequest) -> Option<Duration> {
-    let wait = u64::try_from(request.max_wait_ms).ok().filter(|ms| *ms > 0);
-    wait.map(|ms| Duration::from_millis(ms).min(WAIT_MAX))
-}
-
-/// Returns the request's only partition and its offset. The error must go on the response as a
-/// whole, because a broker exits if the partition has it.
-fn partition_of(
-    request: &FetchRequest,
-    version: i16,
-) -> Result<(&FetchPartition, u64), ResponseError> {
-    if let [topic] = &request.topics[..]
-        && let [partition] = &topic.partitions[..]
-        && let Ok(offset) = u64::try_from(partition.fetch_offset)
-        && partition.partition == 0
-        && (topic.topic_id == TOPIC_ID
-            || (version < 13 && topic.topic.0.as_str() == METADATA_TOPIC))
-    {
-        return Ok((partition, offset));
-    }
-    Err(ResponseError::InvalidRequest)
 }
 
 /// Decides what the leader sends to a broker that is in its epoch.

@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::ensure;
-use dmq_harness::local::{Postgres, Quorum, QuorumOptions, check_rows, server_binary};
+use dmq_harness::local::{Postgres, Quorum, QuorumOptions, Rest, check_rows, server_binary};
 use serde_json::{Value, json};
 
 use super::kafka::ServedMetadata;
@@ -165,17 +165,7 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
         moves::check_running(&rest).await?;
     }
 
-    let heartbeat = json!({ "brokerEpoch": now[BROKERS][0]["brokerEpoch"] });
-    let heartbeat = rest
-        .post("/brokers/101/heartbeat", &heartbeat)
-        .await?
-        .success()?;
-    assert_eq!(
-        heartbeat.json["isFenced"],
-        json!(false),
-        "{}",
-        heartbeat.text
-    );
+    check_session(&rest, &now[BROKERS][0]).await?;
     let level = rest.get("/features").await?.number("supportedMax")?;
     let level = json!({ "featureLevel": level });
     rest.put("/features", &level).await?.success()?;
@@ -210,6 +200,17 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     if release.has_level_7() {
         moves::finish(&mut quorum).await?;
     }
+    Ok(())
+}
+
+/// Checks that a recorded broker can continue its session.
+async fn check_session(rest: &Rest, broker: &Value) -> anyhow::Result<()> {
+    let heartbeat = json!({ "brokerEpoch": broker["brokerEpoch"] });
+    let response = rest
+        .post("/brokers/101/heartbeat", &heartbeat)
+        .await?
+        .success()?;
+    ensure!(response.json["isFenced"] == false, "{}", response.text);
     Ok(())
 }
 

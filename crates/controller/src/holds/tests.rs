@@ -1,3 +1,7 @@
+//! What a leader remembers of the fetches, and which holds it derives from them.
+
+mod simulation;
+
 use super::*;
 
 const DIRECTORY: DirectoryId = DirectoryId::from_u128(100);

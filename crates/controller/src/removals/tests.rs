@@ -1,3 +1,5 @@
+//! Which heartbeats let the controller drop a replica.
+
 use dmq_metadata::events::EventKind;
 use dmq_metadata::fixtures::{assigned, reassign, serving_at, set};
 use dmq_metadata::reassignment::{WaitReason, waits};

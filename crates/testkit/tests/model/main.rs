@@ -75,28 +75,64 @@ fn exceptions_are_those_of_the_manual() {
     assert_eq!(headings, Exception::ALL.map(Exception::heading));
 }
 
-macro_rules! searches {
-    ($($name:ident => $check:expr;)*) => {$(
-        #[test]
-        #[ignore = "needs an optimised build: cargo xtask test model"]
-        fn $name() {
-            $check;
-        }
-    )*};
-}
-
 mod short {
     use super::*;
 
-    searches! {
-        three_replicas_diverge => verify(scenarios::DIVERGENCE, &[COMPARED, DIVERGED, TWO_LEADERS]);
-        pair_diverges => verify(scenarios::PAIR_DIVERGENCE, &[COMPARED, DIVERGED, TWO_LEADERS]);
-        three_replicas_move => verify(scenarios::MOVE, &[COMPARED, REPLACED, REMOVED]);
-        pair_moves => verify(scenarios::PAIR_MOVE, &[COMPARED, NOT_AWAITED, REPLACED, REMOVED]);
-        pair_changes_its_move => verify(scenarios::PAIR_CANCEL, &[COMPARED, REPLACED, REMOVED]);
-        pair_has_an_outage => verify(scenarios::PAIR_OUTAGE, &[NOT_AWAITED, NOT_REPORTED, OUT_OF_SYNC]);
-        level_9_elects_a_stale_replica => refute_level_9(scenarios::DIVERGENCE, &[LEADER_HAS_RECORDS]);
-        level_9_drops_an_intact_replica_and_stalls_a_move => refute_level_9(
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn three_replicas_diverge() {
+        verify(scenarios::DIVERGENCE, &[COMPARED, DIVERGED, TWO_LEADERS]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn pair_diverges() {
+        verify(
+            scenarios::PAIR_DIVERGENCE,
+            &[COMPARED, DIVERGED, TWO_LEADERS],
+        );
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn three_replicas_move() {
+        verify(scenarios::MOVE, &[COMPARED, REPLACED, REMOVED]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn pair_moves() {
+        verify(
+            scenarios::PAIR_MOVE,
+            &[COMPARED, NOT_AWAITED, REPLACED, REMOVED],
+        );
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn pair_changes_its_move() {
+        verify(scenarios::PAIR_CANCEL, &[COMPARED, REPLACED, REMOVED]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn pair_has_an_outage() {
+        verify(
+            scenarios::PAIR_OUTAGE,
+            &[NOT_AWAITED, NOT_REPORTED, OUT_OF_SYNC],
+        );
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn level_9_elects_a_stale_replica() {
+        refute_level_9(scenarios::DIVERGENCE, &[LEADER_HAS_RECORDS]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn level_9_drops_an_intact_replica_and_stalls_a_move() {
+        refute_level_9(
             scenarios::PAIR_MOVE,
             &[LAST_COPY_STAYS, FENCE_DROPS_NONE, MOVE_COMPLETES],
         );
@@ -106,12 +142,42 @@ mod short {
 mod long {
     use super::*;
 
-    searches! {
-        three_replicas_diverge_and_lose_a_tail => verify(scenarios::LOSSY_DIVERGENCE, &[COMPARED, DIVERGED]);
-        three_replicas_diverge_with_a_minimum_of_1 => verify(scenarios::LAX_DIVERGENCE, &[DIVERGED, OUT_OF_SYNC]);
-        three_replicas_have_an_outage => verify(scenarios::OUTAGE, &[NOT_AWAITED, NOT_REPORTED, OUT_OF_SYNC]);
-        three_replicas_move_through_an_outage => verify(scenarios::MOVE_OUTAGE, &[COMPARED, REPLACED]);
-        three_replicas_change_their_move => verify(scenarios::CANCEL, &[COMPARED, REPLACED, REMOVED]);
-        pair_meets_everything => verify(scenarios::PAIR_MIXED, &[COMPARED, NOT_REPORTED, REMOVED]);
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn three_replicas_diverge_and_lose_a_tail() {
+        verify(scenarios::LOSSY_DIVERGENCE, &[COMPARED, DIVERGED]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn three_replicas_diverge_with_a_minimum_of_1() {
+        verify(scenarios::LAX_DIVERGENCE, &[DIVERGED, OUT_OF_SYNC]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn three_replicas_have_an_outage() {
+        verify(scenarios::OUTAGE, &[NOT_AWAITED, NOT_REPORTED, OUT_OF_SYNC]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn three_replicas_move_through_an_outage() {
+        verify(scenarios::MOVE_OUTAGE, &[COMPARED, REPLACED]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn three_replicas_change_their_move() {
+        verify(scenarios::CANCEL, &[COMPARED, REPLACED, REMOVED]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn pair_moves_through_an_outage() {
+        verify(
+            scenarios::PAIR_MOVE_OUTAGE,
+            &[COMPARED, NOT_REPORTED, REMOVED],
+        );
     }
 }

@@ -125,7 +125,7 @@ impl Ledger {
     }
 
     fn check_leader(
-        &self,
+        self,
         brokers: &Brokers,
         row: Row,
         leader: Log,
@@ -144,10 +144,15 @@ impl Ledger {
             !self.in_sync[usize::from(missing)].has(id)
                 && (absent.has(id) || leader.diverges_from(brokers[usize::from(id)].log))
         };
-        // A replica that still believes that it leads can go on acknowledging records.
-        let still_leads = |id: Id| brokers[usize::from(id)].leadership.is_some();
+        // A replica that has not reported has not read the new epoch either. It can go on leading, or
+        // go on following a deposed leader, and so acknowledge more records.
+        let is_astray = |id: Id| {
+            let own = brokers[usize::from(id)];
+            let can_follow = |leader: &Broker| own.can_follow(id, leader);
+            brokers.iter().any(can_follow)
+        };
         let is_guess = row.leader.is_some_and(|id| given_up.has(id));
-        if holders.is_empty() && !given_up.iter().any(still_leads) {
+        if holders.is_empty() && !given_up.iter().any(is_astray) {
             Ok(())
         } else if is_guess || (holders - given_up).is_empty() {
             Err(Loss::Excepted(Exception::NotReported))
@@ -159,7 +164,7 @@ impl Ledger {
     }
 
     /// Returns how many acknowledged records any of these replicas has.
-    fn held(&self, brokers: &Brokers, replicas: Set) -> u8 {
+    fn held(self, brokers: &Brokers, replicas: Set) -> u8 {
         let logs = replicas.iter().map(|id| brokers[usize::from(id)].log);
         let held = logs.map(|log| log.shared(self.acknowledged));
         held.max().unwrap_or(0)

@@ -264,12 +264,7 @@ impl Quorum {
                 self.epochs.add(self.partition().leader_epoch);
                 return Some(());
             }
-            Input::RemoveEpoch(epoch) => {
-                let real = Some(self.epochs.real(epoch));
-                let mut responses = self.summary.responses.iter();
-                let is_remembered = responses.any(|it| it.end.0 == real || it.up_to == real);
-                return (!is_remembered).then(|| self.epochs.remove(epoch));
-            }
+            Input::RemoveEpoch(epoch) => return self.remove_epoch(epoch),
             Input::Failover => {
                 self.elections = Elections::default();
                 self.removals = Removals::default();
@@ -282,6 +277,14 @@ impl Quorum {
             }
         };
         self.cluster.run(command).ok().map(drop)
+    }
+
+    /// Returns `None` while a response that the controller remembers still refers to the epoch.
+    fn remove_epoch(&mut self, epoch: Epoch) -> Option<()> {
+        let real = Some(self.epochs.real(epoch));
+        let mut responses = self.summary.responses.iter();
+        let is_remembered = responses.any(|it| it.end.0 == real || it.up_to == real);
+        (!is_remembered).then(|| self.epochs.remove(epoch))
     }
 
     fn isr_change(&self, leader: Id, epoch: Epoch, is_stale: bool, change: IsrChange) -> Command {

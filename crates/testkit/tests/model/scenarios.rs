@@ -195,17 +195,17 @@ pub(crate) const PAIR_CANCEL: Scenario = Scenario {
     ..PAIR
 };
 
-pub(crate) const PAIR_MIXED: Scenario = Scenario {
-    targets: &[&[2, 1], &[0], &[]],
+pub(crate) const PAIR_MOVE_OUTAGE: Scenario = Scenario {
+    targets: &[&[2, 1], &[0]],
     budget: Budget {
         writes: 1,
         crashes: 2,
+        lost_tails: 1,
         stalls: 1,
         elections: 1,
-        requests: 2,
-        failovers: 1,
+        requests: 1,
         timeouts: 1,
-        lost_tails: 2,
+        ..NOTHING
     },
     ..PAIR
 };

@@ -90,14 +90,14 @@ pub(super) const SUITES: [Suite; 26] = [
         name: "model",
         about: "every state of small clusters, checked for lost records",
         filters: &["--ignored"],
-        long: Form::whole(420),
+        long: Form::whole(600),
         short: Some(Form {
             arguments: &["short::"],
             ..Form::whole(90)
         }),
         is_simulator: true,
         shows_output: true,
-        // A search can take 2 GiB.
+        // A search can take 3 GiB.
         threads: Some(1),
         ..PLAIN
     },

@@ -255,7 +255,7 @@ fn test_of_the_rights_finds_each_that_is_missing() {
         inquiry.receive(&fetched(Err(error(Read)))).unwrap();
         assert_eq!(inquiry.request(), Ok(None));
         assert_eq!(
-            Vec::from_iter(inquiry.denied.into_values().flatten()),
+            inquiry.denied.into_values().flatten().collect::<Vec<_>>(),
             missing
         );
     }

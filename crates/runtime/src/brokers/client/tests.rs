@@ -3,6 +3,7 @@
 use dmq_metadata::LeaderEpoch;
 use tokio::net::{TcpListener, TcpSocket};
 
+use super::connect::listeners;
 use super::*;
 use crate::brokers::fixture::{
     Cluster, TOPIC_AUTHORIZATION_FAILED, VERSIONS, accept, config, key, listed, respond,
