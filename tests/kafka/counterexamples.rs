@@ -16,6 +16,7 @@ use serde_json::json;
 use crate::cluster::{BOOTSTRAP_SERVERS, Cluster, Partition, seen_by};
 use crate::crashes::{ISOLATED, enable_loopback, run_isolated};
 use crate::longest_log::{get, halve};
+use crate::sized_moves::dmqctl;
 
 const ALL: i16 = -1;
 /// Each topic with what the deposed leader takes. Only the longer log needs a second question.
@@ -157,6 +158,16 @@ async fn intact_replica_stays_through_a_new_target_a_cancel_and_a_fence() -> any
             cluster.run(&["produce", topic, "d"]).await?;
             cluster.expect_values(topic, "a b c d").await?;
         }
+
+        cluster.step("dmqctl waits for the heartbeat that completes its cancel");
+        cluster.brokers[3].stop().await?;
+        reassign(cluster, "shrunk", &[0, 3]).await?;
+        let printed = dmqctl(cluster, 0, "reassignments cancel --topic shrunk").await?;
+        let replicas = first(cluster, "shrunk").await?.replicas;
+        ensure!(
+            replicas == [0, 1] && !printed.contains("keep"),
+            "{replicas:?}"
+        );
         Ok(())
     };
     Cluster::new(Quorum::start(&options()).await?)?

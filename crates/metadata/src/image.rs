@@ -261,7 +261,7 @@ impl Image {
         self.first_partition_on(broker).is_some()
     }
 
-    pub fn first_partition_on(&self, broker: BrokerId) -> Option<PartitionKey> {
+    fn first_partition_on(&self, broker: BrokerId) -> Option<PartitionKey> {
         let index = &self.indexes.partitions_by_broker;
         let (id, key) = index.get_next(&(broker, PartitionKey::default()))?;
         (*id == broker).then_some(*key)

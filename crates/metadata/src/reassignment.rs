@@ -57,6 +57,12 @@ pub fn after_removal(image: &Image, partition: &Partition) -> Option<Partition> 
     (after.replicas.len() < partition.replicas.len()).then_some(after)
 }
 
+/// Returns the brokers that can confirm the removal, if that is all that the reassignment waits for.
+pub fn last_confirmation(image: &Image, partition: &Partition) -> Option<Vec<BrokerId>> {
+    let after = after_removal(image, partition)?;
+    (after.reassignment.is_none() && needs_confirmation(image, partition)).then_some(after.isr)
+}
+
 /// Stops the unfinished copies of an earlier target, which may be about to fill a disk.
 fn without_abandoned(image: &Image, partition: &Partition) -> Option<Partition> {
     partition.leader?;
@@ -159,14 +165,9 @@ pub fn waits(image: &Image, partition: &Partition) -> Vec<Wait> {
     if !has_recovered(image, partition) {
         return vec![wait(WaitReason::Recovering, leader)];
     }
-    if let Some(after) = after_removal(image, partition)
-        && after.reassignment.is_none()
-        && needs_confirmation(image, partition)
-    {
-        let witnesses = after.isr.into_iter();
-        return witnesses
-            .map(|id| wait(WaitReason::Unconfirmed, id))
-            .collect();
+    if let Some(witnesses) = last_confirmation(image, partition) {
+        let unconfirmed = |id| wait(WaitReason::Unconfirmed, id);
+        return witnesses.into_iter().map(unconfirmed).collect();
     }
     let mut behind = without(&reassignment.adding(), &partition.isr);
     let mut if_online = WaitReason::CatchingUp;

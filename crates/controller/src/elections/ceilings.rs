@@ -17,7 +17,7 @@ use super::Questions;
 
 /// Lets the new leaders take over, and a broker that is shutting down stop fetching.
 const FIRST_DELAY: Duration = Duration::from_secs(2);
-/// Retries continue, because an offline partition can get a leader again.
+/// Retries continue, because partitions can be created on a broker that is down.
 const BACKOFF_MAX: Duration = Duration::from_mins(5);
 
 #[derive(Clone, Debug, Default)]
@@ -27,7 +27,7 @@ pub(super) struct Ceilings(BTreeMap<BrokerId, Absence>);
 struct Absence {
     /// Any change replaces this row, so a return between two observations is noticed too.
     broker: Arc<Broker>,
-    /// The replicas at the start of the absence. It has no record of any that were added later.
+    /// The replicas at the start of the absence.
     replicas: ReplicaIndex,
     ends: BTreeMap<PartitionKey, Ceiling>,
     asked_at: Duration,
@@ -53,6 +53,13 @@ impl Ceiling {
 }
 
 impl Absence {
+    /// Whether a move has added the replica during the absence, so that it cannot have any records.
+    /// The same is not true of a replica that was adopted after a restore.
+    fn is_empty_in(&self, partition: &Partition) -> bool {
+        let id = self.broker.id;
+        !partition.original().contains(&id) && !self.replicas.contains(id, partition.key())
+    }
+
     fn is_current(&self, image: &Image) -> bool {
         let row = image.broker(self.broker.id);
         row.is_some_and(|row| Arc::ptr_eq(row, &self.broker))
@@ -79,7 +86,7 @@ impl Ceilings {
             absence.backoff = (absence.backoff * 2).min(BACKOFF_MAX);
             for row in image.partitions_on(broker.id, None) {
                 if let Some(leader) = row.leader
-                    && absence.replicas.contains(broker.id, row.key())
+                    && !absence.is_empty_in(row)
                     && !absence.ends.contains_key(&row.key())
                     && applies(image, row)
                 {
@@ -111,14 +118,14 @@ impl Ceilings {
     pub(super) fn is_covered(
         &self,
         image: &Image,
-        key: PartitionKey,
+        partition: &Partition,
         absent: BrokerId,
         end: LogEnd,
     ) -> bool {
         let absence = self.0.get(&absent).filter(|it| it.is_current(image));
         absence.is_some_and(|absence| {
-            let ceiling = absence.ends.get(&key);
-            !absence.replicas.contains(absent, key)
+            let ceiling = absence.ends.get(&partition.key());
+            absence.is_empty_in(partition)
                 || ceiling.is_some_and(|ceiling| ceiling.is_reached_by(end))
         })
     }

@@ -170,7 +170,7 @@ impl Elector {
                 && (!is_failover || epochs(image, partition, *id).is_some())
                 && (end(*id).is_none() || undecided.contains_key(id))
                 && !self.unreachable.contains(id)
-                && !best.is_some_and(|it| self.ceilings.is_covered(image, partition.key(), *id, it))
+                && !best.is_some_and(|it| self.ceilings.is_covered(image, partition, *id, it))
         };
         // All brokers have the same ACLs, so the absent ones would deny the request too.
         let is_denied = self.denied.contains(&partition.topic_id)

@@ -10,7 +10,10 @@ use std::collections::BTreeMap;
 use dmq_metadata::longest_log::{
     Coverage, Epochs, LogChoice, LogEnd, Question, candidates, epochs, returned_leader,
 };
-use dmq_metadata::{BrokerId, Image, LeaderEpoch, Partition, PartitionKey, minimum_isr};
+use dmq_metadata::{
+    BrokerId, Departure, Image, LeaderEpoch, PARTITION_EPOCH_GAP, Partition, PartitionKey,
+    minimum_isr,
+};
 
 /// The log ends that brokers have reported.
 #[derive(Clone, Debug, Default)]
@@ -120,7 +123,9 @@ impl LogEnds {
     fn compare(&self, image: &Image, partition: &Partition) -> (Option<LogEnd>, Undecided) {
         let known = |id| Some((id, self.get(image, partition, id)?));
         let mut logs: Vec<_> = candidates(image, partition).filter_map(known).collect();
-        logs.sort_by_key(|(id, end)| Reverse(recency(partition, *id, *end)));
+        let latest = logs.iter().filter_map(|(_, end)| end.epoch).max();
+        let departures = known_departures(partition, latest.unwrap_or_default());
+        logs.sort_by_key(|(id, end)| Reverse(recency(departures, *id, *end)));
         let (mut best, mut undecided) = (None, Undecided::new());
         for (id, end) in logs {
             let mut end_up_to = |epoch| {
@@ -138,11 +143,21 @@ impl LogEnds {
 
 type Undecided = BTreeMap<BrokerId, LeaderEpoch>;
 
+/// Returns no departures if the quorum was restored or recovered after the `latest` record. The ISR
+/// that the replicas have left was then that of a backup, which may be long out of date.
+fn known_departures(partition: &Partition, latest: LeaderEpoch) -> &[Departure] {
+    let incarnation = |epoch: LeaderEpoch| epoch.0 / PARTITION_EPOCH_GAP;
+    if incarnation(latest) < incarnation(partition.leader_epoch) {
+        return &[];
+    }
+    &partition.departures
+}
+
 /// Orders logs by the latest leader that they are known to have agreed with. A replica had every
 /// committed record when it left the ISR, and one with a record of an epoch follows that epoch's
 /// leader. Within an epoch the record counts for more, because a member need not have fetched.
-fn recency(partition: &Partition, broker: BrokerId, end: LogEnd) -> impl Ord + use<> {
-    let mut departures = partition.departures.iter().zip(0..);
+fn recency(departures: &[Departure], broker: BrokerId, end: LogEnd) -> impl Ord + use<> {
+    let mut departures = departures.iter().zip(0..);
     let departure = departures.find(|(departure, _)| departure.broker == broker);
     let in_sync = departure.map(|(departure, order)| (Some(departure.leader_epoch), order));
     in_sync.max(Some((end.epoch, usize::MAX)))

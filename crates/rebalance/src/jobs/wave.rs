@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use dmq_metadata::min_isr::{self, Guard};
 use dmq_metadata::moves::{GoalKind, Limits, Move};
+use dmq_metadata::reassignment::last_confirmation;
 use dmq_metadata::{BrokerId, Image, OPERATIONS_MAX, Partition, throttle};
 
 use super::draft::{Draft, name, reassignment};
@@ -19,7 +20,7 @@ const ATTEMPTS_MAX: u32 = 200;
 const LOOKAHEAD: usize = 5_000;
 
 /// The copies that count towards a job's limits. Those to a broker that is down are counted apart,
-/// so that they hold up no others.
+/// so that they hold up no others. One that has caught up and only awaits a heartbeat does not count.
 struct Usage {
     limits: Limits,
     active: Vec<BrokerId>,
@@ -60,7 +61,10 @@ impl Draft<'_> {
             pools: Default::default(),
         };
         for running in job.running() {
-            usage.add(running);
+            let row = self.partition(running.partition);
+            if row.is_none_or(|row| last_confirmation(image, row).is_none()) {
+                usage.add(running);
+            }
         }
         let mut wave = Wave {
             draft: self,

@@ -1,7 +1,9 @@
 //! Elections among logs that may have different records at the same offsets.
 
 use dmq_metadata::fixtures::set;
-use dmq_metadata::{BrokerId, Election, MIN_INSYNC_REPLICAS};
+use dmq_metadata::{
+    BrokerId, Election, LogIndex, MIN_INSYNC_REPLICAS, PARTITION_EPOCH_GAP, start_new_history_at,
+};
 
 use super::{Scene, TIMEOUT, elect, end};
 
@@ -67,5 +69,25 @@ fn diverged_log_does_not_stand_in_for_an_absent_replica() {
         scene.earlier_parts[2] = Some(end(0, 100));
         scene.crash_leader(100);
         assert_eq!(scene.tick(10).or(scene.tick(11)), leader);
+    }
+}
+
+#[test]
+fn isr_of_a_backup_counts_only_once_the_restored_partition_has_been_written() {
+    for is_written in [false, true] {
+        let mut scene = Scene::new();
+        start_new_history_at(&mut scene.cluster.image, LogIndex(1 << 32)).unwrap();
+        let stale_epoch = if is_written {
+            scene.run(elect("t", 0, Election::Designated(BrokerId(3))));
+            scene.cluster.fence(3);
+            PARTITION_EPOCH_GAP + 1
+        } else {
+            // Broker 3 had left the ISR after the backup, but now seems to be the last to leave.
+            scene.cluster.fence(1);
+            1
+        };
+        scene.logs = [end(2, 210), end(2, 210), end(stale_epoch, 11)].map(Some);
+        scene.crash(&[1, 2, 3]);
+        assert_eq!(scene.tick(0), Some(1), "{is_written}");
     }
 }

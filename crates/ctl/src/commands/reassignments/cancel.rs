@@ -1,13 +1,14 @@
 //! `reassignments cancel`: returns moving partitions to their original replicas.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use clap::ArgGroup;
 use dmq_api::rest::batch::{BatchResponse, CancelReassignmentsRequest, PartitionItem};
 use dmq_api::rest::jobs::{Job, JobState};
 use dmq_api::rest::planning::{Goal, PlanSpec};
-use dmq_api::rest::progress::MoveProgress;
+use dmq_api::rest::progress::{MoveProgress, Wait, WaitReason};
 use http::Method;
 
 use super::{key, print, release_throttles};
@@ -22,6 +23,9 @@ use crate::output::{Format, counted, listed, print_stderr};
 /// How often `cancel` looks for moves that started while it was cancelling the others.
 const PASSES_MAX: usize = 10;
 const BATCH_MAX: usize = 500;
+/// How often and how long it checks for the heartbeats that complete its cancellations.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const POLLS_MAX: usize = 40;
 
 #[derive(clap::Args)]
 #[command(
@@ -63,10 +67,9 @@ impl Cancel {
         for job in &jobs {
             attempts.cancel_job(connection, job).await?;
         }
-        let (mut is_reverting, mut leaving) = (false, 0);
+        let mut leaving = 0;
         for _ in 0..PASSES_MAX {
             let mut moves = connection.client.all_progress().await?.body.moves;
-            is_reverting = moves.iter().any(|it| attempts.cancelled.contains(&key(it)));
             moves.retain(|it| filter.selects(it) && !attempts.tried.contains(&key(it)));
             let others = moves.extract_if(.., |it| !filter.selects_broker(it));
             leaving = others
@@ -79,6 +82,7 @@ impl Cancel {
                 attempts.cancel_moves(connection, batch).await?;
             }
         }
+        let is_reverting = attempts.await_removals(connection).await?;
         release_throttles(connection, jobs.iter().find_map(|job| job.throttle)).await?;
         let (cancelled, failures) = (attempts.cancelled, attempts.failures);
         if leaving > 0 {
@@ -136,6 +140,20 @@ impl Cancel {
 }
 
 impl Attempts {
+    /// Waits for the cancelled moves that need only a heartbeat. Returns whether any move is left.
+    async fn await_removals(&self, connection: &Connection) -> anyhow::Result<bool> {
+        for _ in 0..POLLS_MAX {
+            let mut moves = connection.client.all_progress().await?.body.moves;
+            moves.retain(|moving| self.cancelled.contains(&key(moving)));
+            let mut waits = moves.iter().flat_map(|moving| &moving.waiting_for);
+            if !waits.any(is_for_heartbeat) {
+                return Ok(!moves.is_empty());
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(true)
+    }
+
     async fn cancel_job(&mut self, connection: &Connection, job: &Job) -> anyhow::Result<()> {
         let left = match jobs::set_state(connection, job.id, JobState::Cancelled).await {
             // It has just finished.
@@ -194,10 +212,40 @@ impl Filter {
     fn selects_broker(&self, moving: &MoveProgress) -> bool {
         self.brokers.is_empty()
             || self.has_any(&moving.adding_replicas)
-            || (moving.waiting_for.iter()).any(|wait| self.brokers.contains(&wait.broker_id))
+            || (moving.waiting_for.iter())
+                .any(|wait| !is_for_heartbeat(wait) && self.brokers.contains(&wait.broker_id))
     }
 
     fn has_any(&self, replicas: &[u32]) -> bool {
         replicas.iter().any(|id| self.brokers.contains(id))
+    }
+}
+
+/// Such a move is ready, and any of several brokers can complete it.
+fn is_for_heartbeat(wait: &Wait) -> bool {
+    wait.reason == WaitReason::Unconfirmed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn broker_does_not_select_a_move_that_it_could_merely_confirm() {
+        let filter = Filter {
+            topics: PlanSpec::default(),
+            partition: None,
+            brokers: vec![1],
+        };
+        for (reason, is_selected) in [
+            (WaitReason::OutOfSync, true),
+            (WaitReason::Unconfirmed, false),
+        ] {
+            let mut wait = Wait::default();
+            (wait.reason, wait.broker_id) = (reason, 1);
+            let mut moving = MoveProgress::default();
+            moving.waiting_for.push(wait);
+            assert_eq!(filter.selects_broker(&moving), is_selected);
+        }
     }
 }

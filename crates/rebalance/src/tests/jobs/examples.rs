@@ -1,7 +1,9 @@
 //! One example for each rule of a job.
 
 use dmq_metadata::quarantine::Stage;
-use dmq_metadata::{LogIndex, SetCordon, SetQuarantine, start_new_history_at, throttle};
+use dmq_metadata::{
+    LogIndex, SetCordon, SetLogComparison, SetQuarantine, start_new_history_at, throttle,
+};
 
 use super::*;
 
@@ -345,4 +347,24 @@ fn move_to_a_quarantined_broker_holds_up_no_other_and_completes_on_probation() {
     assert_eq!(it.row(key(0, 0)).leader, Some(BrokerId(1)));
     let warnings = it.job(id).progress.warnings.concat();
     assert!(warnings.contains("Broker 3 is on probation"), "{warnings}");
+}
+
+#[test]
+fn copy_that_awaits_only_a_heartbeat_makes_room_for_the_next() {
+    let mut kafka = fixtures::serving(BROKERS);
+    kafka.expect(Command::SetLogComparison(SetLogComparison {
+        enabled: true,
+    }));
+    kafka.expect(Command::CreateTopic(CreateTopic {
+        topic_id: key(0, 0).0,
+        ..create_assigned("t0", &[&[1, 2], &[1, 2], &[1, 2]])
+    }));
+    let mut it = cluster(1);
+    it.image = kafka.image;
+    let id = it.submit(&targets(&[&[1, 3], &[1, 4], &[1, 5]]), 1);
+    it.run(id);
+    assert_eq!(it.moving(), [key(0, 0)]);
+    it.catch_up(key(0, 0));
+    it.run(id);
+    assert_eq!(it.moving(), [key(0, 0), key(0, 1)]);
 }
