@@ -275,8 +275,11 @@ impl<'a> Trip<'a> {
             for (kind, replicas) in [("moving", &[1, 2][..]), ("offline", &[2][..])] {
                 let topic = format!("{kind}-{earlier}");
                 in_sync(self.cluster, &topic).await?;
-                let found = seen_by(&self.cluster.brokers[0], &topic).await?;
-                ensure!(found[0].replicas == replicas, "{topic} has {found:?}");
+                let has_arrived = async |cluster: &mut Cluster| {
+                    Ok(seen_by(&cluster.brokers[0], &topic).await?[0].replicas == replicas)
+                };
+                let what = format!("{topic} is on brokers {replicas:?}");
+                self.cluster.until(&what, has_arrived).await?;
                 self.cluster.expect_values(&topic, "a b c").await?;
             }
         }

@@ -62,7 +62,12 @@ impl Moves {
             && let Some(job) = self.image.jobs().get(old.id)
             && job.revision != old.revision
         {
-            let copies = job.running().filter(|it| it.copies()).count();
+            // A copy that has caught up may still wait for a heartbeat, but loads no broker.
+            let is_copying = |running: &&Move| {
+                let row = before.partition(running.partition.0, running.partition.1);
+                row.is_some_and(|row| running.added().any(|id| !row.is_in_sync(id)))
+            };
+            let copies = job.running().filter(is_copying).count();
             for row in self.image.moving_partitions() {
                 let was = before.partition(row.topic_id, row.partition_id);
                 let is_new = |id: &&BrokerId| was.is_some_and(|it| !it.is_replica(**id));
