@@ -61,8 +61,11 @@ impl Draft<'_> {
             pools: Default::default(),
         };
         for running in job.running() {
-            let row = self.partition(running.partition);
-            if row.is_none_or(|row| last_confirmation(image, row).is_none()) {
+            let is_done = self.partition(running.partition).is_some_and(|row| {
+                running.added().all(|id| row.is_in_sync(id))
+                    && last_confirmation(image, row).is_some()
+            });
+            if !is_done {
                 usage.add(running);
             }
         }
