@@ -46,6 +46,7 @@ mod messages;
 mod moves;
 mod network;
 mod node;
+mod overlaps;
 mod params;
 mod plan;
 mod quarantine;

@@ -52,11 +52,13 @@ pub(super) fn check_proposal(
         let is_stuck = !it.health.fetches_metadata() && now > it.sick_since + REACTION_TIME;
         *other != id && is_stuck && image.is_active(*other) && image.quarantine(*other).is_none()
     });
+    // An offline partition has no ISR to catch up with.
+    let has_leader = image.partitions_of(BUSY).any(|row| row.leader.is_some());
     let problem = match set.stage {
         Some(Stage::Quarantined) if is_healthy => "blamed a broker that replicates",
         Some(Stage::Quarantined) if is_unresponsive => "did not leave a broker to its session",
         Some(Stage::Quarantined) if is_another_stuck => "acted while several brokers were sick",
-        None if !image.partitions_of(BUSY).any(|it| it.is_in_sync(id)) => {
+        None if has_leader && !image.partitions_of(BUSY).any(|it| it.is_in_sync(id)) => {
             "released a broker that had not caught up"
         }
         _ => return Ok(()),

@@ -17,6 +17,7 @@ use super::controller::Surroundings;
 use super::history::Violation;
 use super::kafka;
 use super::node::CLUSTER;
+use super::overlaps::Overlaps;
 use super::params::{MS, Params, SECOND};
 use super::quarantine::{self, Deadlines};
 use super::world::{Event, World};
@@ -50,6 +51,7 @@ pub(super) struct Sickness {
     image: Image,
     cluster: Cluster,
     deadlines: Deadlines,
+    overlaps: Overlaps,
     next_incident: u64,
     held_until: Option<u64>,
     /// The incidents and quarantines so far, for a failure message.
@@ -63,6 +65,7 @@ impl Sickness {
             image: Image::new(ClusterId::parse(CLUSTER).expect("a valid cluster ID")),
             cluster: Cluster::new(params.outages, &mut rng),
             deadlines: Deadlines::default(),
+            overlaps: Overlaps::default(),
             next_incident: 30 * SECOND,
             held_until: None,
             story: Vec::new(),
@@ -245,23 +248,28 @@ impl World {
             rng,
             cluster,
             image,
+            overlaps,
             ..
         } = &mut self.sickness;
-        let what = match rng.below(6) {
-            0 | 1 => {
+        let what = match rng.below(9) {
+            0 | 1 | 7 | 8 => {
                 let mut targets = image.moving_partitions().flat_map(|row| new_replicas(row));
                 let id = targets.next().unwrap_or(id);
                 cluster.brokers.entry(id).or_default().full_until = until;
                 format!("the disk of broker {id} is full")
             }
-            2 => {
+            kind @ (2 | 6) => {
                 let broker = cluster.brokers.entry(id).or_default();
                 if broker.health != Health::Well {
                     return;
                 }
                 (broker.health, broker.sick_since, broker.heals_at) =
                     (Health::Firewalled, now, until);
-                format!("broker {id} is firewalled")
+                if kind == 6 {
+                    broker.health = Health::CutOff;
+                    overlaps.add_brief_leader(id, now);
+                }
+                format!("broker {id} is {:?}", broker.health)
             }
             kind => {
                 let mut ids: Vec<BrokerId> = cluster.brokers.keys().copied().collect();
@@ -274,6 +282,9 @@ impl World {
                     broker.sick_since = now;
                     broker.heals_at = rng.between(now, until);
                 }
+                if rng.once_in(2) {
+                    overlaps.add_requests(now);
+                }
                 format!("brokers {ids:?} are without power at most")
             }
         };
@@ -285,6 +296,7 @@ impl World {
         let mut commands = self.sickness.routine_commands(self.nodes.len(), now);
         let (rng, image) = (&mut self.sickness.rng, &self.sickness.image);
         let cluster = &mut self.sickness.cluster;
+        commands.extend(self.sickness.overlaps.run(cluster, image, now, rng));
         cluster.advance(image, now, rng)?;
         for (&id, broker) in &cluster.brokers {
             if is_heartbeat_due(id, now) {

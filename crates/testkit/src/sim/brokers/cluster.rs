@@ -121,6 +121,12 @@ impl Cluster {
         }
     }
 
+    pub(in crate::sim) fn set_quiet(&mut self, is_quiet: bool) {
+        for partition in self.partitions.values_mut() {
+            partition.is_quiet = is_quiet;
+        }
+    }
+
     /// Produces and copies records. Returns the ISR changes that the leaders propose.
     pub(in crate::sim) fn replicate(
         &mut self,

@@ -31,7 +31,7 @@ pub(super) struct SimPartition {
     excused: BTreeSet<BrokerId>,
     /// The brokers that have crashed since the row last changed.
     newly_crashed: BTreeSet<BrokerId>,
-    is_quiet: bool,
+    pub(super) is_quiet: bool,
 }
 
 #[derive(Debug)]
