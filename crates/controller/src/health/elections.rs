@@ -229,6 +229,9 @@ fn waiting(image: &Image, starting: &[BrokerId]) -> Option<BrokerProblem> {
 
 #[cfg(test)]
 mod tests {
+    use dmq_metadata::fixtures::serving_at;
+    use dmq_metadata::{Command, SetLogComparison};
+
     use super::*;
 
     #[test]
@@ -274,5 +277,17 @@ mod tests {
         let advice = found.advice.unwrap();
         assert_eq!(found.summary, summary);
         assert_eq!(found.message, format!("{summary}: timed out. {advice}"));
+    }
+
+    #[test]
+    fn comparison_below_level_10_is_a_warning() {
+        for (level, is_weaker) in [(9, true), (10, false)] {
+            let mut cluster = serving_at(FeatureLevel(level), 2);
+            cluster.expect(Command::SetLogComparison(SetLogComparison {
+                enabled: true,
+            }));
+            let warning = uncompared(&cluster.image, ConnectionState::On);
+            assert_eq!(warning.is_some(), is_weaker, "level {level}");
+        }
     }
 }
