@@ -146,7 +146,7 @@ impl Attempts {
             let mut moves = connection.client.all_progress().await?.body.moves;
             moves.retain(|moving| self.cancelled.contains(&key(moving)));
             let mut waits = moves.iter().flat_map(|moving| &moving.waiting_for);
-            if !waits.any(is_for_heartbeat) {
+            if !waits.any(|wait| is_for_heartbeat(*wait)) {
                 return Ok(!moves.is_empty());
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -213,7 +213,7 @@ impl Filter {
         self.brokers.is_empty()
             || self.has_any(&moving.adding_replicas)
             || (moving.waiting_for.iter())
-                .any(|wait| !is_for_heartbeat(wait) && self.brokers.contains(&wait.broker_id))
+                .any(|wait| !is_for_heartbeat(*wait) && self.brokers.contains(&wait.broker_id))
     }
 
     fn has_any(&self, replicas: &[u32]) -> bool {
@@ -222,7 +222,7 @@ impl Filter {
 }
 
 /// Such a move is ready, and any of several brokers can complete it.
-fn is_for_heartbeat(wait: &Wait) -> bool {
+fn is_for_heartbeat(wait: Wait) -> bool {
     wait.reason == WaitReason::Unconfirmed
 }
 
