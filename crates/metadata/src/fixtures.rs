@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-pub use self::kafka::{enable, feature, kafka_broker, serving, serving_at, voter, voters};
+pub use self::kafka::{
+    enable, feature, kafka_broker, offline_move, serving, serving_at, voter, voters,
+};
 use crate::{
     AlterConfigs, AlterReassignment, Applied, Broker, BrokerEpoch, BrokerId, BrokerIncarnation,
     BrokerSession, ClusterId, Command, ConfigAction, ConfigEdit, ConfigResource, CreateTopic,

@@ -68,11 +68,13 @@ fn operation(
     let index = partition.partition_index;
     // Only null cancels. An empty list is an error, although it cancels in our command.
     let target = partition.replicas.as_deref().map(replicas).transpose()?;
-    let operation = batch::checked(Operation::AlterReassignment(AlterReassignment {
+    let alter = AlterReassignment {
         topic: topic_ref(topic)?,
         partition_id: partition_id(index)?,
         target: target.clone().unwrap_or_default(),
-    }))?;
+    };
+    alter.check_for(image)?;
+    let operation = batch::checked(Operation::AlterReassignment(alter))?;
     if let Some(target) = target.filter(|_| !may_resize) {
         check_same_size(image, find_partition(image, topic, index)?, &target)?;
     }

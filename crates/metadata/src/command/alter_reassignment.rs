@@ -62,8 +62,28 @@ impl AlterReassignment {
     /// Returns what the partition `old` would become, without an entry.
     pub fn preview(&self, image: &Image, old: &Partition) -> Result<Partition, Rejection> {
         self.check()?;
+        self.check_for(image)?;
         let row = self.started(image, old)?;
         Ok(completed(image, &row).unwrap_or(row))
+    }
+
+    /// Checks that the request drops no log that an election may need. Call it before proposing,
+    /// because below level 9 `apply` must drop such a log, as the released versions do.
+    ///
+    /// # Errors
+    /// Returns `INVALID_REPLICA_ASSIGNMENT`, as KRaft does. Other errors are left to `apply`.
+    pub fn check_for(&self, image: &Image) -> Result<(), Rejection> {
+        if let Some(topic) = image.topic(&self.topic)
+            && let Some(old) = image.partition(topic.id, self.partition_id)
+            && may_need_comparison(image, old)
+            && let Ok(row) = self.started(image, old)
+            && let Some(dropped) = old.replicas.iter().find(|id| !row.is_replica(**id))
+        {
+            let rule = "the reassignment would remove this broker, which may have the longest log; \
+                        retry when the partition has a leader";
+            return Err(invalid(dropped, rule));
+        }
+        Ok(())
     }
 
     /// If a reassignment is already in progress, replaces its target but keeps its original
@@ -125,8 +145,7 @@ impl AlterReassignment {
 fn moving(image: &Image, old: &Partition, original: &[BrokerId], target: &[BrokerId]) -> Partition {
     let keeps_all = needs_confirmation(image, old)
         || (image.feature_level() >= FeatureLevel::UNCOMPARED_REPLICAS
-            && old.leader.is_none()
-            && longest_log::applies(image, old));
+            && may_need_comparison(image, old));
     // A replica added for an earlier target may be one of the few complete copies, so keep it until
     // the reassignment completes.
     let is_needed = |id: &&BrokerId| {
@@ -143,6 +162,12 @@ fn moving(image: &Image, old: &Partition, original: &[BrokerId], target: &[Broke
         reassignment: pending(original, target, &replicas),
         ..on_replicas(image, old, replicas)
     }
+}
+
+/// Whether the election of an offline partition may depend on the log of any replica. An eligible
+/// replica does not rule that out, because its crash shows only when it registers again.
+fn may_need_comparison(image: &Image, partition: &Partition) -> bool {
+    partition.leader.is_none() && longest_log::applies(image, partition)
 }
 
 /// Updates the topic's replication factor, which follows partition 0 as in Kafka.

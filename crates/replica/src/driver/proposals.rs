@@ -239,6 +239,14 @@ impl Driver {
         }
     }
 
+    /// Returns why the state of the brokers does not allow a command now, if it does not.
+    fn blocking_error(&self, command: &Command) -> Option<RequestError> {
+        self.hold_error(command).or_else(|| match &self.controller {
+            ControllerState::Active(it) => it.sessions.cancel_error(command, &self.image),
+            ControllerState::Follower => None,
+        })
+    }
+
     /// Defers the commands that cannot be appended yet, and returns the others.
     fn defer_blocked(&mut self, batch: Vec<PendingProposal>) -> Vec<PendingProposal> {
         let mut ready = Vec::with_capacity(batch.len());
@@ -247,7 +255,7 @@ impl Driver {
             if self.waits_for_level(&pending) {
                 let error = self.level_error(command);
                 self.defer(vec![pending], &error);
-            } else if let Some(error) = self.hold_error(command) {
+            } else if let Some(error) = self.blocking_error(command) {
                 // Deferring paces a broker's retries, but an admin command would keep others waiting.
                 if pending.weight == 0 {
                     self.defer(vec![pending], &error);

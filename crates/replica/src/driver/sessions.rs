@@ -125,6 +125,31 @@ impl Sessions {
         self.alive.starting(self.clock, &image.runs)
     }
 
+    /// Returns why the command must wait, if it cancels a move while an unfenced Kafka broker may be
+    /// dead. That broker may be a leader that has lost records, which only an added replica has.
+    pub(super) fn cancel_error(
+        &self,
+        command: &Command,
+        image: &ImageState,
+    ) -> Option<RequestError> {
+        // From this level on, a cancel drops no replica by itself.
+        let is_safe = image.feature_level() >= FeatureLevel::CONFIRMED_REMOVALS;
+        if is_safe || !command.may_cancel_reassignment() {
+            return None;
+        }
+        let mut serving = image
+            .brokers()
+            .values()
+            .filter(|it| it.kafka.is_some() && !it.fenced);
+        let id = serving
+            .find(|it| !self.alive.is_responsive(self.clock, it.id))?
+            .id;
+        Some(RequestError::Unavailable(format!(
+            "broker {id} has sent no recent heartbeat, so cancelling a move could lose records; \
+             retry in a few seconds, when it has responded or is fenced"
+        )))
+    }
+
     pub(super) fn is_shutdown_delayed(&self) -> bool {
         self.alive.is_shutdown_delayed(self.clock)
     }

@@ -11,7 +11,11 @@ use crate::runtime::Runtime;
 /// Starts three voters and isolates the third right after it pins the initialize request. `third`
 /// is the feature level it has advertised, if any.
 pub(crate) fn two_of_three(third: Option<FeatureLevel>) -> Runtime {
-    let mut runtime = Runtime::new(3, |_| ());
+    without_third(Runtime::new(3, |_| ()), third)
+}
+
+/// Initialises the three members of `runtime` as [`two_of_three`] does.
+pub(crate) fn without_third(mut runtime: Runtime, third: Option<FeatureLevel>) -> Runtime {
     let request = runtime.initialize_request();
     let digest = request.digest();
     runtime.submit(2, |reply| DriverInput::PinRequest(digest, reply));

@@ -95,13 +95,9 @@ async fn reassign(
     State(app): State<App>,
     write: Write<TryWriteQuery, ReassignRequest>,
 ) -> Result<Response, ApiError> {
-    run(
-        &app,
-        &write,
-        "partitions",
-        &write.body.partitions,
-        operation::reassign,
-    )
+    run(&app, &write, "partitions", &write.body.partitions, |item| {
+        operation::reassign(item, &app.handle.view().image)
+    })
     .await
 }
 
@@ -116,13 +112,9 @@ async fn cancel_reassignments(
     State(app): State<App>,
     write: Write<TryWriteQuery, CancelReassignmentsRequest>,
 ) -> Result<Response, ApiError> {
-    run(
-        &app,
-        &write,
-        "partitions",
-        &write.body.partitions,
-        operation::cancel,
-    )
+    run(&app, &write, "partitions", &write.body.partitions, |item| {
+        operation::cancel(item, &app.handle.view().image)
+    })
     .await
 }
 

@@ -102,7 +102,11 @@ impl FakeMember {
 
     /// Resets the state to an empty image at `level`.
     pub(super) fn reset_to_level(&self, level: FeatureLevel) {
-        *self.image.lock().unwrap() = image_at(level);
+        self.reset_to(image_at(level));
+    }
+
+    pub(super) fn reset_to(&self, image: Image) {
+        *self.image.lock().unwrap() = image;
     }
 
     /// Starts a new incarnation, as a forced recovery does.

@@ -1,5 +1,7 @@
 //! Elections and reassignments.
 
+use dmq_metadata::FeatureLevel;
+
 use super::*;
 
 #[test]
@@ -60,4 +62,22 @@ fn reassignment_is_listed_and_cancelled_by_null_but_not_by_an_empty_list() {
             .topics
             .is_empty()
     );
+}
+
+#[test]
+fn changed_reassignment_never_drops_an_uncompared_replica() {
+    let rejected = Some(Error::InvalidReplicaAssignment);
+    for (level, target, expected) in [
+        (8, None, rejected),
+        (8, Some(&[1, 3][..]), rejected),
+        (8, Some(&[3, 2]), None),
+        (9, None, None),
+        (9, Some(&[1, 3]), None),
+    ] {
+        let (mut cluster, id) = (Cluster::new(), TopicId(Uuid::from_u128(100)));
+        cluster.image = fixtures::offline_move(FeatureLevel(level), "a", id).image;
+        let outcome = cluster.reassign(target, true);
+        assert_eq!(outcome, expected, "level {level}, {target:?}");
+        assert_eq!(cluster.partition("a", 0).replicas.len(), 3);
+    }
 }
