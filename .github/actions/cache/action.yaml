@@ -17,8 +17,8 @@ runs:
       shell: bash
       env:
         SOURCES: >-
-          ${{ hashFiles('Cargo.lock', 'Cargo.toml', 'crates/*/Cargo.toml', 'rust-toolchain.toml',
-          '.cargo/config.toml', 'tests/**/go.sum', 'tests/**/*.go', 'crates/testenv/src/**') }}
+          ${{ hashFiles('Cargo.lock', 'Cargo.toml', 'crates/**/Cargo.toml', 'rust-toolchain.toml',
+          '.cargo/config.toml', 'tests/**/go.sum', 'tests/**/*.go', 'crates/dev/testenv/src/**') }}
       run: |
         cat >> "$GITHUB_OUTPUT" <<EOF
         key=$RUNNER_OS-$RUNNER_ARCH-$SOURCES

@@ -72,7 +72,7 @@ store keytool-legacy.p12 PKCS12 secret -J-Dkeystore.pkcs12.macAlgorithm=HmacPBES
 chmod 644 ./*.p12
 
 # The fuzz corpus. The target has one password, and a budget of 200 iterations.
-corpus=../../../fuzz/corpus/keystore
+corpus=../../../dev/fuzz/corpus/keystore
 mkdir -p "$corpus"
 bundle=(openssl pkcs12 -export -in plain.pem -iter 2 -nomac -passout pass:secret)
 "${bundle[@]}" -name nöde -caname ca -keypbe NONE -certpbe NONE -out "$corpus/names.p12"
