@@ -396,10 +396,9 @@ quorum:
     );
 }
 
-/// Set `DMQ_WRITE=1` to regenerate the file instead of checking it.
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
-fn list_of_quorum_fields_matches_the_crd() {
+fn list_of_quorum_fields_is_up_to_date() {
     fn collect(path: &str, schema: &Value, lines: &mut BTreeMap<String, String>) {
         let schema = schema.get("items").unwrap_or(schema);
         let is_closed = schema["x-kubernetes-preserve-unknown-fields"].is_null();
@@ -416,15 +415,9 @@ fn list_of_quorum_fields_matches_the_crd() {
     let spec = crd.pointer("/spec/versions/0/schema/openAPIV3Schema/properties/spec");
     let mut lines = BTreeMap::new();
     collect("quorum", spec.unwrap(), &mut lines);
-    let mut expected =
-        "# Generated from the CRD by `DMQ_WRITE=1 cargo xtask test chart`: do not edit.\n"
-            .to_owned();
+    let mut expected = "# Generated from the CRD by `cargo xtask fix`: do not edit.\n".to_owned();
     expected.extend(lines.into_values());
-    let file = chart("dmq-kafka") + "/data/quorum-fields.yaml";
-    if std::env::var_os("DMQ_WRITE").is_some() {
-        fs::write(&file, &expected).unwrap();
-    }
-    assert_eq!(fs::read_to_string(file).unwrap(), expected);
+    dmq_golden::check_file("charts/dmq-kafka/data/quorum-fields.yaml", &expected);
 }
 
 #[test]

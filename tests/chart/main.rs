@@ -1,6 +1,6 @@
 //! Renders the Helm charts without a cluster and checks the golden files, the values schema, the
-//! CRDs, RBAC and `manifests/install.yaml`. Requires `helm` on `PATH`. Set `UPDATE_GOLDENS=1` to
-//! regenerate the files in `tests/golden/chart`.
+//! CRDs, RBAC and `manifests/install.yaml`. Requires `helm` on `PATH`. `cargo xtask fix`
+//! regenerates the files in `tests/golden/chart`.
 #![allow(clippy::unwrap_used, reason = "test code")]
 
 mod kafka;
@@ -63,43 +63,27 @@ fn golden(name: &str, values: &[&str]) {
     let text = rendered(&[values, &["--set", "crds.install=false"]].concat()).unwrap();
     // Helm 4 ends each template with a blank line, and Helm 3 does not.
     let text = text.trim_end().replace("\n\n---\n", "\n---\n") + "\n";
-    let path = checkout().join(format!("tests/golden/chart/{name}.yaml"));
-    if std::env::var_os("UPDATE_GOLDENS").is_some() {
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, &text).unwrap();
-    }
-    let committed = fs::read_to_string(&path).unwrap_or_default();
-    let differs = committed
-        .lines()
-        .zip(text.lines())
-        .find(|(was, is)| was != is);
-    assert_eq!(differs, None, "{}: first mismatch", path.display());
-    assert_eq!(
-        committed.lines().count(),
-        text.lines().count(),
-        "{}",
-        path.display()
-    );
+    dmq_golden::check_file(format!("tests/golden/chart/{name}.yaml"), &text);
     // The output must also be valid YAML.
     assert!(!objects(&text).is_empty());
 }
 
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
-fn default_values_match_golden_file() {
+fn output_for_default_values_is_up_to_date() {
     golden("default", &[]);
 }
 
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
-fn ha_values_match_golden_file() {
+fn output_for_ha_values_is_up_to_date() {
     let values = checkout().join("charts/dmq-operator/values-ha.yaml");
     golden("ha", &["--values", values.to_str().unwrap()]);
 }
 
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
-fn namespaced_values_match_golden_file() {
+fn output_for_namespaced_values_is_up_to_date() {
     golden(
         "namespaced",
         &["--set", "watchNamespaces={orders,payments}"],
@@ -108,7 +92,7 @@ fn namespaced_values_match_golden_file() {
 
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
-fn full_values_match_golden_file() {
+fn output_for_full_values_is_up_to_date() {
     let values = checkout().join("tests/golden/chart/everything.values.yaml");
     golden("everything", &["--values", values.to_str().unwrap()]);
 }

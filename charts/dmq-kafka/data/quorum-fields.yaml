@@ -1,4 +1,4 @@
-# Generated from the CRD by `DMQ_WRITE=1 cargo xtask test chart`: do not edit.
+# Generated from the CRD by `cargo xtask fix`: do not edit.
 quorum: [auth, backup, bootstrap, brokerRevision, clusterDomain, clusterId, compat, config, deletionProtection, hibernate, image, kafka, monitoring, networkPolicy, pod, podDisruptionBudget, raft, recovery, replicas, service, storage, store, suspend, tls, updateStrategy, version]
 quorum.auth: [required, tokens, usersSecretRef]
 quorum.auth.usersSecretRef: [name]

@@ -40,7 +40,7 @@ pub struct ConnectionSettings {
 
 /// What to do in a round.
 #[derive(Debug)]
-pub enum Probe {
+pub enum RoundPlan {
     /// Commit this, because the log does not say yet whether the controller compares logs.
     Configure(Command),
     /// Ask for the log ends that elections wait for.
@@ -81,7 +81,7 @@ impl Elections {
         &mut self,
         local: LocalState<'_>,
         connection: Option<ConnectionSettings>,
-    ) -> Probe {
+    ) -> RoundPlan {
         let LocalState { now, image, status } = local;
         let is_supported =
             image.serves_kafka() && image.feature_level() >= FeatureLevel::LONGEST_LOG;
@@ -92,16 +92,16 @@ impl Elections {
         let may_configure = term.is_some() && (enabled || !status.is_leadership_frozen);
         if may_configure && image.compares_logs() != enabled {
             *self = Self::default();
-            return Probe::Configure(Command::SetLogComparison(SetLogComparison { enabled }));
+            return RoundPlan::Configure(Command::SetLogComparison(SetLogComparison { enabled }));
         }
         if let Some((term, connection)) = term.zip(usable)
             && !status.is_leadership_frozen
         {
-            return Probe::Elect(self.elect(local, term, connection));
+            return RoundPlan::Elect(self.elect(local, term, connection));
         }
         if connection.is_none() || !image.compares_logs() {
             *self = Self::default();
-            return Probe::StandBy(Questions::new());
+            return RoundPlan::StandBy(Questions::new());
         }
         self.electing = None;
         let mut questions = self.elector.stand_by(image, now);
@@ -109,7 +109,7 @@ impl Elections {
         if !status.ready {
             questions.clear();
         }
-        Probe::StandBy(questions)
+        RoundPlan::StandBy(questions)
     }
 
     /// Returns the elections that are due in the `latest` state. If one command fails, the next

@@ -6,6 +6,7 @@
 //! seconds, so it is made outside of the turns, and takes one for each of its writes.
 
 mod board;
+mod legacy;
 mod rounds;
 mod writes;
 
@@ -14,26 +15,23 @@ use std::mem;
 use std::time::Duration;
 
 use dmq_metadata::events::{EventSubject, Evidence};
-use dmq_metadata::moves::{JobId, JobState, Move, MoveJob, check_budget};
+use dmq_metadata::moves::{JobId, JobState, MoveJob};
 use dmq_metadata::undo::Reconciler;
-use dmq_metadata::{
-    Command, EditMoveJob, FeatureLevel, Image, Principal, TopicName, Transaction, WallTime,
-};
+use dmq_metadata::{Command, Image, Principal, TopicName};
 use dmq_rebalance::disks::{Overflow, overflowing};
 use dmq_rebalance::jobs::{self, Observed, Step};
 use dmq_rebalance::sizes::Snapshot;
 use dmq_replica::RequestError;
 
 pub use self::board::{Board, Wait};
+pub use self::legacy::Staged;
 pub use self::rounds::{Pause, Refresh};
 use self::rounds::{Rounds, Task, Turn};
-pub use self::writes::{Purpose, Staged, WriteError, Writes, barrier, effect, rejected};
+pub use self::writes::{Purpose, WriteError, Writes, barrier, effect, rejected};
 use crate::LocalState;
 
 /// A fraction of the time between two samples of the copies.
 const GUARD_INTERVAL: Duration = Duration::from_millis(250);
-/// How often jobs in memory are checked for whether the log can take them.
-const REPLICATION_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Observations<'a> {
@@ -190,32 +188,6 @@ impl Scheduler {
         }
     }
 
-    /// Returns what to propose for a command. Pass it to [`Self::confirm`] once that has taken effect.
-    pub fn stage(
-        &self,
-        command: Command,
-        image: &Image,
-        now: WallTime,
-    ) -> Result<Staged, RequestError> {
-        let is_replicating = matches!(self.backlog.back(), Some(Pending::EndOfReplication));
-        match command {
-            Command::EditMoveJob(write) if !is_replicating && !self.board.is_durable(image) => {
-                Staged::in_memory(
-                    *write,
-                    self.board.in_memory.clone().unwrap_or_default(),
-                    now,
-                )
-            }
-            command => Ok(Staged::in_log(command)),
-        }
-    }
-
-    pub fn confirm(&mut self, staged: Staged) {
-        if let Some(jobs) = staged.jobs {
-            self.board.in_memory = Some(jobs);
-        }
-    }
-
     /// Starts another round of steps as soon as this one ends.
     pub fn wake(&mut self) {
         self.rounds.hurry();
@@ -235,35 +207,6 @@ impl Scheduler {
 
     pub fn take_notices(&mut self) -> Vec<Notice> {
         mem::take(&mut self.notices)
-    }
-
-    /// Moves the jobs from memory to the log in this turn, if the feature level and the state budget
-    /// allow it. No plan may be partly stored.
-    pub fn replicate(&mut self, local: LocalState<'_>) {
-        self.next_replication = local.now + REPLICATION_INTERVAL;
-        let has_level = local.image.feature_level() >= FeatureLevel::MOVE_JOBS;
-        let Some(jobs) = self.board.in_memory.as_ref().filter(|_| has_level) else {
-            return;
-        };
-        let pending = jobs.iter().flat_map(MoveJob::pending);
-        let moves: Vec<Move> = pending.map(|(_, it)| it.clone()).collect();
-        let budget = local.status.state_budget;
-        if check_budget(local.image, JobId::default(), &moves, budget).is_err() {
-            return;
-        }
-        let command = |edit| {
-            let transaction = Transaction::default();
-            Command::EditMoveJob(Box::new(EditMoveJob { edit, transaction }))
-        };
-        for job in jobs.iter() {
-            self.backlog.push_back(Pending::Writes(Writes {
-                account: job.spec.owner.clone(),
-                evidence: Vec::new(),
-                commands: job.replicate().into_iter().map(command).collect(),
-                purpose: Purpose::Replication(job.id),
-            }));
-        }
-        self.backlog.push_back(Pending::EndOfReplication);
     }
 
     fn step_job(&mut self, id: JobId, seen: Observations<'_>) -> Action {

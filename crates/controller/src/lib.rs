@@ -1,4 +1,5 @@
-//! Everything that the controller decides by itself.
+//! What the controller decides about brokers, partitions and jobs without being asked. Sessions and
+//! fencing are in [`dmq_replica`] instead, because they must be ordered with the log.
 //!
 //! Observations and time go in, and commands, probes and findings come out. This crate has no I/O
 //! or clock, so the server and the simulator run the same code. A time is a `Duration` since an
@@ -12,7 +13,6 @@ pub mod elections;
 #[cfg(test)]
 mod fixtures;
 pub mod handshakes;
-pub mod health;
 pub mod holds;
 pub mod incarnation;
 pub mod jobs;

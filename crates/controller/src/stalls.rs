@@ -15,11 +15,11 @@ use std::time::Duration;
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{BrokerId, Command, FeatureLevel, Image, LeaderEpoch, PartitionKey};
 
-pub use self::finding::{Evidence, Finding, Obstacle};
+pub use self::finding::{Finding, Obstacle, Symptom};
 use self::links::Links;
 use self::probation::Probation;
 use self::sample::Sample;
-use self::symptoms::{Diagnosis, Symptoms};
+use self::symptoms::{BrokerHistory, Diagnosis};
 pub use self::timeouts::Timeouts;
 
 /// The time between steps.
@@ -101,7 +101,7 @@ pub struct Decision {
 #[derive(Debug, Default)]
 pub struct StallDetector {
     /// The running Kafka brokers.
-    brokers: BTreeMap<BrokerId, Symptoms>,
+    brokers: BTreeMap<BrokerId, BrokerHistory>,
     sample: Sample,
     probation: Probation,
     stepped_at: Option<Duration>,
@@ -163,12 +163,12 @@ impl StallDetector {
         let mut known = std::mem::take(&mut self.brokers);
         let brokers = seen.image.brokers();
         for broker in brokers.filter(|it| it.is_running() && it.kafka.is_some()) {
-            let symptoms = known
+            let history = known
                 .remove(&broker.id)
                 .filter(|it| it.epoch == broker.epoch);
-            let mut symptoms = symptoms.unwrap_or_else(|| Symptoms::new(broker, seen.now));
-            symptoms.record_contacts(seen, broker.id);
-            self.brokers.insert(broker.id, symptoms);
+            let mut history = history.unwrap_or_else(|| BrokerHistory::new(broker, seen.now));
+            history.record_contacts(seen, broker.id);
+            self.brokers.insert(broker.id, history);
         }
     }
 
@@ -185,14 +185,14 @@ impl StallDetector {
             .map(|(id, _)| *id)
             .collect();
         let (mut traffic, mut diagnoses) = (links.by_broker(seen), BTreeMap::new());
-        for (&id, symptoms) in &mut self.brokers {
+        for (&id, history) in &mut self.brokers {
             let traffic = traffic.remove(&id).unwrap_or_default();
             let focus = self.sample.focus.as_ref().filter(|it| it.broker == id);
             let isolated = (traffic.isolated(seen))
                 .filter(|peers| !peers.iter().chain([&id]).any(|it| restarted.contains(it)));
             if !seen.image.is_active(id) {
-                symptoms.clear();
-            } else if let Some(diagnosis) = symptoms.diagnose(seen, &traffic, focus, isolated) {
+                history.clear();
+            } else if let Some(diagnosis) = history.diagnose(seen, &traffic, focus, isolated) {
                 // Bursts make healthy followers lag too, and could prolong a probation forever.
                 let is_only_slow = diagnosis.1 == Some(Obstacle::OnlySlow);
                 diagnoses.insert(id, diagnosis);
@@ -200,7 +200,7 @@ impl StallDetector {
                     continue;
                 }
             }
-            if symptoms.is_well(seen, &traffic) {
+            if history.is_well(seen, &traffic) {
                 well.insert(id);
             }
         }
@@ -215,7 +215,7 @@ impl StallDetector {
             let peers = peers.into_iter().collect();
             diagnoses.insert(
                 id,
-                (Evidence::StuckLinks { peers }, Some(Obstacle::Ambiguous)),
+                (Symptom::StuckLinks { peers }, Some(Obstacle::Ambiguous)),
             );
         }
         diagnoses
@@ -228,13 +228,13 @@ impl StallDetector {
         mut diagnoses: BTreeMap<BrokerId, Diagnosis>,
     ) -> Vec<Finding> {
         let mut findings = Vec::new();
-        for (&broker, symptoms) in &mut self.brokers {
-            let since = symptoms.reported_since.take().unwrap_or(seen.now);
-            if let Some((evidence, obstacle)) = diagnoses.remove(&broker) {
-                symptoms.reported_since = Some(since);
+        for (&broker, history) in &mut self.brokers {
+            let since = history.reported_since.take().unwrap_or(seen.now);
+            if let Some((symptom, obstacle)) = diagnoses.remove(&broker) {
+                history.reported_since = Some(since);
                 findings.push(Finding {
                     broker,
-                    evidence,
+                    symptom,
                     since,
                     obstacle,
                 });
@@ -261,7 +261,7 @@ impl StallDetector {
         // last for a second timeout.
         let is_fresh = seen.age(finding.since) < timeouts.stall;
         let memory = if is_fresh {
-            timeouts.aftermath
+            timeouts.recurrence
         } else {
             timeouts.stall
         };
@@ -312,7 +312,7 @@ impl StallDetector {
         relief.or_else(|| {
             let culprit = findings.iter().find(|it| it.obstacle.is_none())?;
             let broker = seen.image.broker(culprit.broker)?;
-            Some(self.probation.quarantine(broker, &culprit.evidence))
+            Some(self.probation.quarantine(broker, &culprit.symptom))
         })
     }
 }

@@ -1,6 +1,6 @@
 //! `spec.config`: the node settings that users may override. The operator manages all others.
 
-use dmq_settings::{Kind, sizes, spec_config};
+use dmq_settings::{Kind, broker_connection, spec_config};
 use schemars::Schema;
 
 use crate::rule::{Violation, bounded_map, key_rule, list, rule};
@@ -18,7 +18,7 @@ pub(crate) fn rules(schema: &mut Schema) {
     let mut keys: Vec<String> = names.iter().map(|name| format!("'{name}'")).collect();
     keys.sort();
     // The operator validates these, because their rules would make the CRD too large.
-    names.push(format!("{}*", sizes::PREFIX));
+    names.push(format!("{}*", broker_connection::PREFIX));
     let description = format!(
         "Additional node settings, with string values. Supported keys: {}. Changing them \
          triggers a rolling restart.",
@@ -33,8 +33,8 @@ pub(crate) fn rules(schema: &mut Schema) {
     let predicate = format!(
         "key in [{}] || key.startsWith('{}') || key.startsWith('{}')",
         keys.join(", "),
-        sizes::PREFIX,
-        sizes::FORMER_PREFIX
+        broker_connection::PREFIX,
+        broker_connection::FORMER_PREFIX
     );
     key_rule(schema, &predicate, Violation::Invalid(&only));
     values(schema);
@@ -63,7 +63,7 @@ fn values(schema: &mut Schema) {
                 "off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug"
                     .to_owned(),
             ),
-            Kind::Sizes => (
+            Kind::PoolSizes => (
                 format!("{value}.matches('^{SIZE}(, ?{SIZE})*$')"),
                 key.rule(),
             ),

@@ -224,20 +224,12 @@ mod tests {
     }
 
     #[test]
-    fn manual_documents_every_command() {
-        let directory = std::env::var("CARGO_MANIFEST_DIR").unwrap();
-        let manual =
-            std::fs::read_to_string(format!("{directory}/../../docs/reference/cli.md")).unwrap();
-        for cli in [Args::command(), crate::plugin::Args::command()] {
-            for command in cli.get_subcommands() {
-                let verbs = command
-                    .get_subcommands()
-                    .map(|verb| format!("`{command} {verb}"));
-                for words in verbs.chain([format!("`{command}")]) {
-                    assert!(manual.contains(&words), "{words}");
-                }
-            }
-            cli.debug_assert();
-        }
+    fn lists_of_flags_are_up_to_date() {
+        let (dmqctl, plugin) = (Args::command(), crate::plugin::Args::command());
+        dmq_golden::check_commands(&dmqctl, |_| true);
+        let is_own = |name: &str| name == "kafka" || dmqctl.find_subcommand(name).is_none();
+        dmq_golden::check_commands(&plugin, is_own);
+        dmqctl.debug_assert();
+        plugin.debug_assert();
     }
 }

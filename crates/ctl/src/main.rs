@@ -13,6 +13,7 @@ mod contexts;
 mod escape;
 mod examples;
 mod hints;
+mod legacy;
 mod moves;
 mod options;
 mod output;

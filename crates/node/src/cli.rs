@@ -432,4 +432,10 @@ mod tests {
             );
         }
     }
+
+    #[test]
+    fn list_of_flags_is_up_to_date() {
+        // A name with a dot is a configuration key.
+        dmq_golden::check_commands(&Cli::command(), |name| !name.contains('.'));
+    }
 }

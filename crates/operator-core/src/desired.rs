@@ -14,6 +14,7 @@
 //! - `validation` (spec validation)
 
 mod backup;
+mod broker_connection;
 mod config;
 mod create_once;
 mod digest;
@@ -34,7 +35,6 @@ mod security;
 mod security_context;
 mod services;
 mod sidecar;
-mod sizes;
 mod stateful_set;
 mod task;
 #[cfg(test)]
@@ -52,6 +52,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::core::ApiResource;
 
 pub use self::backup::BackupTask;
+pub(crate) use self::broker_connection::value as broker_setting;
 pub use self::create_once::{
     cleanup_command, kept_settings, parse_identity, parse_recovery, parse_voters, repeated_restore,
     restore_conflict, restore_record,
@@ -66,7 +67,6 @@ pub use self::pod::KUBECTL_RESTARTED_AT;
 pub use self::requests::has_default_requests;
 pub use self::retention::first_uid;
 pub use self::security::{certificate_resource, service_host};
-pub(crate) use self::sizes::value as broker_setting;
 pub use self::task::{TASK_CONTAINERS, Task};
 pub use self::validation::invalid;
 pub use self::volumes::{DATA, LOG};

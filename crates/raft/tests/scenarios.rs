@@ -1,6 +1,5 @@
 //! Data-driven tests in the style of etcd-io/raft. Each `testdata/*.txt` file lists commands and
-//! their expected output; see `testdata/README.md` for the syntax. Set `UPDATE_SCENARIOS=1` to
-//! rewrite the expected output, then review the diff.
+//! their expected output; see `testdata/README.md` for the syntax.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
@@ -10,24 +9,22 @@
 mod scenario;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 #[test]
-fn scenarios_match_expected_output() {
-    let update = std::env::var_os("UPDATE_SCENARIOS").is_some();
+fn scenario_output_is_up_to_date() {
     let mut files = files();
     files.sort();
-    let different: Vec<String> = files
+    let mismatches: Vec<String> = files
         .iter()
-        .filter_map(|file| scenario::script::check(file, update))
+        .filter_map(|file| dmq_golden::mismatch(file, &scenario::script::replay(file)))
         .collect();
-    let hint = "if the new output is correct, rerun with UPDATE_SCENARIOS=1";
-    assert!(different.is_empty(), "{}\n{hint}", different.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
     assert!(files.len() >= 25, "only {} scenarios found", files.len());
 }
 
 fn files() -> Vec<PathBuf> {
-    let directory = Path::new("testdata");
+    let directory = std::path::absolute("testdata").unwrap();
     let entries = fs::read_dir(directory)
         .unwrap()
         .map(|entry| entry.unwrap().path());

@@ -18,7 +18,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
-use dmq_controller::health::DeniedRights;
+use dmq_health::DeniedRights;
 use dmq_kafka::client::tokens::BrokerKey;
 use dmq_kafka::tokens::TokenKey;
 use dmq_metadata::kafka::DelegationToken;

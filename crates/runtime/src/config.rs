@@ -194,7 +194,7 @@ impl Config {
         self.kafka.as_ref()?.tls.as_ref()
     }
 
-    /// Returns how to ask Kafka brokers for sizes, or `None` if that is off.
+    /// Returns how to connect to the Kafka brokers, or `None` if that is off.
     pub fn brokers(&self) -> Option<&BrokersConfig> {
         self.kafka.as_ref()?.brokers.as_ref()
     }

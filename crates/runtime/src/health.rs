@@ -5,7 +5,8 @@
 //! which works wherever the quorum does, whatever the accounts, TLS and routing of the REST ports.
 
 mod assessment;
-mod events;
+pub(crate) mod legacy;
+mod lost_members;
 mod report;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,17 +16,18 @@ use std::time::{Duration, Instant};
 use dmq_api::peer::{HealthRequest, MemberDetails};
 use dmq_api::rest::health::{ExplainedEvents, QuorumHealth};
 use dmq_api::rest::quorum::DiskResponse;
-use dmq_controller::health::quorum::{MissingVerdict, QuorumAssessment};
-use dmq_controller::health::tokens::BrokerKeys;
-pub use dmq_controller::stalls::{Evidence, Finding, Obstacle};
+pub use dmq_controller::stalls::{Finding, Obstacle, Symptom};
+use dmq_health::quorum::{MissingVerdict, QuorumAssessment};
+use dmq_health::tokens::BrokerKeys;
 use dmq_metadata::events::EntryActions;
+use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
 use dmq_settings::quorum::{MemberState, disk_percent_used};
 use tokio::sync::watch;
 
-use self::events::Recorder;
-pub(crate) use self::events::stage_name;
+use self::legacy::Recorder;
+use self::lost_members::LostMembers;
 pub use self::report::{BrokerAddress, ControllerReport, SelfReport};
 use crate::handle::Handle;
 use crate::ids::now;
@@ -64,6 +66,7 @@ struct Observations {
     /// What the members reported when they last polled this node.
     details: BTreeMap<MemberId, (SelfReport, Instant)>,
     polled: Option<PollResult>,
+    members: LostMembers,
     events: Recorder,
 }
 
@@ -164,9 +167,9 @@ impl Health {
         }
     }
 
-    /// Returns the node IDs of the members whose last health event is `MemberLost`.
+    /// Returns the node IDs of the members that are lost.
     pub(crate) fn lost_members(&self) -> BTreeSet<u32> {
-        self.observations().events.lost.clone()
+        self.observations().members.lost.clone()
     }
 
     /// Counts the partition states in `view` on a blocking thread, unless they have already been
@@ -238,6 +241,14 @@ impl Observations {
     }
 }
 
+pub(crate) fn stage_name(stage: Option<Stage>) -> &'static str {
+    match stage {
+        Some(Stage::Quarantined) => "QUARANTINED",
+        Some(Stage::Probation) => "PROBATION",
+        None => "RELEASED",
+    }
+}
+
 /// Polls the controller and records lost and returning members, until the node exits.
 pub async fn watch_members(
     health: Arc<Health>,
@@ -271,7 +282,9 @@ pub async fn watch_members(
         let status = handle.status();
         let verdict = health.verdict(&status, &tls);
         let mut observations = health.observations();
-        observations.events.observe_members(&verdict, now().0);
+        for change in observations.members.observe(&verdict) {
+            observations.events.observe_member(change, now().0);
+        }
     }
 }
 

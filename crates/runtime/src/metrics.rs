@@ -317,7 +317,7 @@ impl LogMetrics {
                 "fsync",
                 "Time to write and sync one batch to the Raft log, in seconds",
             ),
-            append_entries: sizes(
+            append_entries: size_histogram(
                 registry,
                 "append_entries",
                 "Number of entries per synced write to the Raft log",
@@ -344,7 +344,7 @@ impl ApplyMetrics {
                 "batch",
                 "Time to apply one batch of committed entries to the metadata, in seconds",
             ),
-            batch_entries: sizes(
+            batch_entries: size_histogram(
                 registry,
                 "batch_entries",
                 "Number of committed entries per applied batch",
@@ -367,7 +367,7 @@ impl ProjectionMetrics {
                 "batch",
                 "Time to write one batch of entries to the SQL database, in seconds",
             ),
-            batch_entries: sizes(
+            batch_entries: size_histogram(
                 registry,
                 "batch_entries",
                 "Number of log entries per SQL database transaction",
@@ -392,7 +392,7 @@ fn seconds(registry: &mut Registry, name: &str, help: &str) -> Histogram {
 }
 
 /// Registers a size histogram with buckets from 1 to 16,384.
-fn sizes(registry: &mut Registry, name: &str, help: &str) -> Histogram {
+fn size_histogram(registry: &mut Registry, name: &str, help: &str) -> Histogram {
     let histogram = Histogram::new(exponential_buckets(1.0, 2.0, 15));
     registry.register(name, help, histogram.clone());
     histogram

@@ -28,7 +28,7 @@ pub enum Kind {
     /// A log filter; see [`log_filter`].
     LogFilter,
     /// A list of `name=number`, separated by commas.
-    Sizes,
+    PoolSizes,
     /// Any non-empty string.
     Text,
     /// Strings with this separator. In YAML, they may also be a list.
@@ -42,7 +42,7 @@ impl Kind {
     pub fn separator(self) -> Option<char> {
         match self {
             Self::List(separator) => Some(separator),
-            Self::LogFilter | Self::Sizes => Some(','),
+            Self::LogFilter | Self::PoolSizes => Some(','),
             Self::Number(..) | Self::Signed(..) | Self::OneOf(_) | Self::Text | Self::Nodes => None,
         }
     }
@@ -85,7 +85,7 @@ impl Setting {
             Kind::Signed(..) => format!("a whole number from {}", self.range()),
             Kind::OneOf(words) => words.join(" or "),
             Kind::LogFilter => log_filter::RULE.to_owned(),
-            Kind::Sizes => "a list such as num.io.threads=32,num.replica.fetchers=4".to_owned(),
+            Kind::PoolSizes => "a list such as num.io.threads=32,num.replica.fetchers=4".to_owned(),
             Kind::List(separator) => {
                 format!("a list of strings, or one string with `{separator}` between them")
             }
@@ -112,8 +112,8 @@ impl Setting {
     }
 
     /// Parses a list of sizes, ignoring spaces and letter case. Returns `None` if it is invalid.
-    pub fn sizes(&self, text: &str) -> Option<Vec<(String, u64)>> {
-        let Kind::Sizes = self.kind else {
+    pub fn pool_sizes(&self, text: &str) -> Option<Vec<(String, u64)>> {
+        let Kind::PoolSizes = self.kind else {
             return None;
         };
         let size = |item: &str| {
@@ -132,7 +132,7 @@ impl Setting {
             Kind::Signed(..) => self.signed(text).is_some(),
             Kind::OneOf(words) => words.iter().any(|word| word.eq_ignore_ascii_case(text)),
             Kind::LogFilter => log_filter::parse(text, &log_filter::NODE_MODULES).is_some(),
-            Kind::Sizes => self.sizes(text).is_some(),
+            Kind::PoolSizes => self.pool_sizes(text).is_some(),
             Kind::Text | Kind::List(_) | Kind::Nodes => !text.trim().is_empty(),
         }
     }

@@ -1,5 +1,5 @@
 //! The settings that users may set in the custom resource's `spec.config`, besides those of
-//! [`crate::sizes`]. The operator owns all others.
+//! [`crate::broker_connection`]. The operator owns all others.
 
 use crate::{Setting, table};
 
@@ -43,7 +43,7 @@ pub fn all() -> impl Iterator<Item = &'static Setting> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sizes;
+    use crate::broker_connection;
 
     #[test]
     fn every_setting_can_be_set_or_is_documented_as_owned_by_the_operator() {
@@ -55,7 +55,8 @@ mod tests {
             .flat_map(|cell| cell.split('`').skip(1).step_by(2))
             .collect();
         for Setting { path, .. } in table::SETTINGS {
-            let is_free = all().any(|it| it.path == *path) || path.starts_with(sizes::PREFIX);
+            let is_free =
+                all().any(|it| it.path == *path) || path.starts_with(broker_connection::PREFIX);
             let is_owned = owned.iter().any(|key| match key.strip_suffix('*') {
                 Some(prefix) => path.starts_with(prefix),
                 None => key == path,

@@ -1,7 +1,7 @@
 //! The table of all node settings. It drives configuration parsing and `--help`, and the
 //! configuration reference and the CRD's validation rules are generated from it.
 
-use crate::setting::Kind::{List, LogFilter, Nodes, Number, OneOf, Signed, Sizes, Text};
+use crate::setting::Kind::{List, LogFilter, Nodes, Number, OneOf, PoolSizes, Signed, Text};
 use crate::setting::Setting;
 
 /// Largest valid node ID.
@@ -164,7 +164,7 @@ settings! {
     KAFKA_INITIAL_REPLICATION_FACTOR = "kafka.initial-replication-factor", Number(1, 32_767), "",
         "Stored as the cluster's default.replication.factor whenever that is not set; changing it \
          does not replace a stored value";
-    KAFKA_BROKER_THREAD_POOLS = "kafka.broker-thread-pools", Sizes, "",
+    KAFKA_BROKER_THREAD_POOLS = "kafka.broker-thread-pools", PoolSizes, "",
         "Thread pool sizes in the brokers' files that differ from Kafka's defaults, such as \
          num.io.threads=32,num.replica.fetchers=4; dynamic configs are checked against them";
     KAFKA_KEPT_RECORDS = "kafka.kept-records", Number(10, 100_000_000), "100000",

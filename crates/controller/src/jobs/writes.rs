@@ -1,19 +1,10 @@
 //! The scheduler's writes, and what their outcomes mean.
-//!
-//! Below feature level 8, other nodes may be unable to apply a job's entries. The controller then
-//! keeps the jobs in memory, proposes only each write's transaction, and applies the edit itself.
-//! If the transaction's outcome is unknown, the edit is dropped. What must be restored after a move
-//! is still durable, in forms that a rollback understands. At level 8, the controller converts
-//! those forms to records, and replicates the jobs that it had in memory.
 
 use std::fmt;
 
 use dmq_metadata::events::Evidence;
-use dmq_metadata::moves::{JobId, Jobs};
-use dmq_metadata::{
-    Command, EditMoveJob, Outcome, Principal, Rejection, RejectionCause, Reply, Transaction,
-    WallTime,
-};
+use dmq_metadata::moves::JobId;
+use dmq_metadata::{Command, Outcome, Principal, Rejection, RejectionCause, Reply, Transaction};
 use dmq_replica::RequestError;
 
 /// Commands to commit in order, and none after one that has failed.
@@ -37,15 +28,6 @@ pub enum Purpose {
     Revert(Option<JobId>, String),
     /// Moves a job from memory to the log.
     Replication(JobId),
-}
-
-/// A command that is ready to be proposed.
-#[derive(Debug)]
-pub struct Staged {
-    /// `None` if it only edits a job in memory.
-    pub proposal: Option<Command>,
-    /// The jobs in memory once the proposal has taken effect.
-    pub(super) jobs: Option<Jobs>,
 }
 
 /// Why a write has not taken effect.
@@ -84,33 +66,6 @@ impl Writes {
             commands: vec![command],
             purpose,
         }
-    }
-}
-
-impl Staged {
-    /// Whether the command is lost unless the scheduler's term is still the node's.
-    pub fn edits_memory(&self) -> bool {
-        self.jobs.is_some()
-    }
-
-    pub(super) fn in_log(command: Command) -> Self {
-        Self {
-            proposal: Some(command),
-            jobs: None,
-        }
-    }
-
-    pub(super) fn in_memory(
-        write: EditMoveJob,
-        mut jobs: Jobs,
-        now: WallTime,
-    ) -> Result<Self, RequestError> {
-        let EditMoveJob { edit, transaction } = write;
-        jobs.apply(&edit, now).map_err(rejected)?;
-        Ok(Self {
-            proposal: (!transaction.then.is_empty()).then_some(Command::Transaction(transaction)),
-            jobs: Some(jobs),
-        })
     }
 }
 

@@ -9,7 +9,7 @@ use dmq_metadata::BrokerId;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     pub broker: BrokerId,
-    pub evidence: Evidence,
+    pub symptom: Symptom,
     /// When the broker was first reported.
     pub since: Duration,
     /// `None` if the broker is being quarantined.
@@ -17,7 +17,7 @@ pub struct Finding {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Evidence {
+pub enum Symptom {
     /// The broker is behind the metadata log, and does not advance.
     StuckFetch,
     /// Records are waiting to be copied to or from the peers, and none is.
@@ -47,7 +47,7 @@ pub enum Obstacle {
     ReportOnly,
 }
 
-impl Evidence {
+impl Symptom {
     pub fn name(&self) -> &'static str {
         match self {
             Self::StuckFetch => "stuck_fetch",
@@ -58,7 +58,7 @@ impl Evidence {
     }
 }
 
-impl fmt::Display for Evidence {
+impl fmt::Display for Symptom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (before, peers, after) = match self {
             Self::StuckFetch => return f.write_str("it has stopped fetching the metadata log"),

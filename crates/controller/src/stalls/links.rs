@@ -152,7 +152,7 @@ impl Traffic<'_> {
         let mut links = directions.into_iter().flat_map(|it| &it.links);
         let is_doubtful = links.any(|(_, link)| link.is_doubtful);
         // Late responses with occasional progress are the signs of a full request queue.
-        if is_doubtful && seen.is_within(self.moved_at(), seen.timeouts.doubt) {
+        if is_doubtful && seen.is_within(self.moved_at(), seen.timeouts.confirmation) {
             return None;
         }
         // A slow fetcher cannot explain why the broker's own followers are stuck too.
@@ -165,7 +165,7 @@ impl Traffic<'_> {
         let time = if is_clear {
             timeout
         } else {
-            seen.timeouts.doubt
+            seen.timeouts.confirmation
         };
         let [leaders, mut followers] = stuck_for(time);
         // Followers that copy from no broker at all may be the sick ones, as on shared storage.
@@ -178,7 +178,7 @@ impl Traffic<'_> {
     pub(super) fn isolated(&self, seen: &Observations<'_>) -> Option<Vec<BrokerId>> {
         let is_dropped = !self.inbound.peers(|it| it.has_dropped_follower).is_empty();
         let peers = several(self.outbound.peers(|it| it.has_lonely_leader));
-        peers.filter(|_| is_dropped && !seen.is_within(self.moved_at(), seen.timeouts.doubt))
+        peers.filter(|_| is_dropped && !seen.is_within(self.moved_at(), seen.timeouts.confirmation))
     }
 
     /// Returns the leaders that the broker follows, but too slowly.

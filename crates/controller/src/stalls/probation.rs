@@ -7,7 +7,7 @@ use dmq_metadata::quarantine::{self, Assessment, MissedIsrs, Origin, Quarantine,
 use dmq_metadata::throttle::Limits;
 use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Brokers, Command, Image, SetQuarantine};
 
-use super::{Evidence, Mode, Observations};
+use super::{Mode, Observations, Symptom};
 
 const BACKOFF_MAX: Duration = Duration::from_mins(16);
 /// The longest backoff while a partition has only one in-sync replica without the broker.
@@ -118,13 +118,13 @@ impl Probation {
         it.can_be_spared() && (it.isrs_left > 0 || !is_wanted)
     }
 
-    pub(super) fn quarantine(&self, broker: &Broker, evidence: &Evidence) -> Command {
+    pub(super) fn quarantine(&self, broker: &Broker, symptom: &Symptom) -> Command {
         let case = self.cases.get(&broker.id);
         let strikes = case.map_or(0, |it| it.strikes.saturating_add(1));
         SetQuarantine::automatic(
             broker,
             Some(Stage::Quarantined),
-            &evidence.to_string(),
+            &symptom.to_string(),
             strikes,
         )
     }
@@ -166,7 +166,7 @@ impl Probation {
             case.well_since = now;
         }
         let well_for = seen.age(case.well_since);
-        let full_term = backoff(timeouts.aftermath, strikes);
+        let full_term = backoff(timeouts.recurrence, strikes);
         if stage == Stage::Probation {
             // The broker may have left an ISR since the last scan.
             let is_in_sync = || Scan::new(seen, broker.id).has_caught_up;

@@ -6,14 +6,14 @@ use dmq_metadata::{Broker, BrokerEpoch, BrokerId};
 
 use super::links::Traffic;
 use super::sample::Focus;
-use super::{Evidence, Observations, Obstacle};
+use super::{Observations, Obstacle, Symptom};
 
-/// Evidence, and why it does not justify a quarantine, if it does not.
-pub(super) type Diagnosis = (Evidence, Option<Obstacle>);
+/// A symptom, and why it does not justify a quarantine, if it does not.
+pub(super) type Diagnosis = (Symptom, Option<Obstacle>);
 
 /// What this controller has seen of a broker since it was last unfenced.
 #[derive(Debug, Default)]
-pub(super) struct Symptoms {
+pub(super) struct BrokerHistory {
     pub(super) epoch: BrokerEpoch,
     pub(super) running_since: Duration,
     /// When it last looked sick or nearly so, which casts doubt on evidence against the others.
@@ -29,7 +29,7 @@ pub(super) struct Symptoms {
     slow: Option<(Duration, Vec<BrokerId>)>,
 }
 
-impl Symptoms {
+impl BrokerHistory {
     pub(super) fn new(broker: &Broker, now: Duration) -> Self {
         Self {
             epoch: broker.epoch,
@@ -87,7 +87,8 @@ impl Symptoms {
         self.isolated_since = (isolated.as_ref()).map(|_| self.isolated_since.unwrap_or(now));
         let isolated = isolated.filter(|_| !seen.is_within(self.isolated_since, timeouts.settling));
         // A slow follower catches up now and then, which must not make the report flap.
-        self.slow.take_if(|(at, _)| seen.age(*at) >= timeouts.doubt);
+        self.slow
+            .take_if(|(at, _)| seen.age(*at) >= timeouts.confirmation);
         if let Some(peers) = traffic.slow(seen) {
             self.slow = Some((now, peers));
         }
@@ -97,13 +98,13 @@ impl Symptoms {
             .is_within(self.unresponsive_at, timeouts.settling)
             .then_some(Obstacle::MissedHeartbeats);
         if let Some(peers) = stuck {
-            Some((Evidence::StuckLinks { peers }, pause))
+            Some((Symptom::StuckLinks { peers }, pause))
         } else if let Some(peers) = isolated {
-            Some((Evidence::Isolated { peers }, pause))
+            Some((Symptom::Isolated { peers }, pause))
         } else if self.fetched.is_some() && lag >= timeouts.stall {
             let moved_at = traffic
                 .moved_at()
-                .filter(|at| seen.age(*at) < timeouts.doubt);
+                .filter(|at| seen.age(*at) < timeouts.confirmation);
             // The broker would not learn of its quarantine, so it must be known to do harm.
             let obstacle = if traffic.is_blocked(seen) {
                 pause
@@ -112,12 +113,12 @@ impl Symptoms {
             } else {
                 pause.or(Some(Obstacle::Unconfirmed))
             };
-            Some((Evidence::StuckFetch, obstacle))
+            Some((Symptom::StuckFetch, obstacle))
         } else if lag >= timeouts.first_fetch {
-            Some((Evidence::StuckFetch, Some(Obstacle::Starting)))
+            Some((Symptom::StuckFetch, Some(Obstacle::Starting)))
         } else {
             let (_, peers) = self.slow.clone()?;
-            Some((Evidence::Slow { peers }, Some(Obstacle::OnlySlow)))
+            Some((Symptom::Slow { peers }, Some(Obstacle::OnlySlow)))
         }
     }
 }

@@ -39,7 +39,7 @@ fn pick(rng: &mut Rng, low: u32, high: u32) -> u32 {
 
 #[test]
 fn outages_end_with_a_quarantine_of_their_cause() {
-    for (faults, evidence, seconds) in OUTAGES {
+    for (faults, symptom, seconds) in OUTAGES {
         for brokers in 3..=5 {
             println!("{faults:?} among {brokers} brokers");
             let mut cluster = Cluster::new(brokers, brokers * 2);
@@ -47,7 +47,7 @@ fn outages_end_with_a_quarantine_of_their_cause() {
             cluster.run(3);
             cluster.expect(2, QUARANTINED, seconds - 3);
             assert_eq!(cluster.last.findings.len(), 1);
-            assert_eq!(cluster.last.findings[0].evidence.name(), evidence);
+            assert_eq!(cluster.last.findings[0].symptom.name(), symptom);
         }
     }
 }
@@ -130,7 +130,7 @@ fn cut_off_broker_is_found_from_the_isrs_without_a_connection() {
     cluster.set(3, &[CutOff]);
     cluster.run(35);
     cluster.expect(3, QUARANTINED, 2);
-    assert_eq!(cluster.last.findings[0].evidence.name(), "isolated");
+    assert_eq!(cluster.last.findings[0].symptom.name(), "isolated");
     // Nothing shows that it is still cut off, but it cannot pass its probation.
     cluster.expect(3, PROBATION, 16);
     cluster.run(60);

@@ -16,11 +16,11 @@ pub struct Timeouts {
     /// How long a busy broker takes to replicate again after a start, a pause or an election.
     pub(super) settling: Duration,
     /// How long evidence must last if overload could explain it too.
-    pub(super) doubt: Duration,
+    pub(super) confirmation: Duration,
     /// When a stalled link is reported for both ends, because a verdict on either is overdue.
     pub(super) ambiguity: Duration,
     /// How long trouble is likely to recur. It is also the length of a first quarantine.
-    pub(super) aftermath: Duration,
+    pub(super) recurrence: Duration,
     /// How long a broker may take to find a new controller and to load its snapshot.
     pub(super) first_fetch: Duration,
 }
@@ -34,9 +34,9 @@ impl Timeouts {
             gap: stall / 2,
             commit_gap: stall * 2 / 3,
             settling: stall * 2,
-            doubt: stall * 3,
+            confirmation: stall * 3,
             ambiguity: stall * 4,
-            aftermath: stall * 5,
+            recurrence: stall * 5,
             first_fetch: stall * 10,
         }
     }

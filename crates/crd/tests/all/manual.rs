@@ -2,7 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "test helpers may unwrap")]
 
 use std::fmt::Write as _;
-use std::path::Path;
 
 use dmq_crd::definition::{backup_definition, definition, topic_definition, user_definition};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -32,46 +31,27 @@ const SHARED: [(&str, &str); 3] = [
     ("tls.clients", "tls.peers"),
 ];
 
-/// Set `DMQ_WRITE=1` to regenerate the tables instead of comparing them.
 #[test]
-fn manual_lists_every_field() {
-    let page = Path::new("../../docs/reference/crd.md");
-    let text = std::fs::read_to_string(page).unwrap();
-    let parts = parts(definition());
-    let wanted = with_table(&text, "fields", &spec(&parts["spec"]));
-    let wanted = with_table(&wanted, "status", &first_level(&parts["status"]));
-    let backup = self::parts(backup_definition());
-    let wanted = with_table(&wanted, "backup-fields", &first_level(&backup["spec"]));
-    let mut wanted = with_table(&wanted, "backup-status", &first_level(&backup["status"]));
+fn tables_of_fields_are_up_to_date() {
+    let check = |name: &str, table: String| {
+        dmq_golden::check_section("docs/reference/crd.md", name, &table);
+    };
+    let quorum = parts(definition());
+    check("fields", spec(&quorum["spec"]));
+    check("status", first_level(&quorum["status"]));
+    let backup = parts(backup_definition());
+    check("backup-fields", first_level(&backup["spec"]));
+    check("backup-status", first_level(&backup["status"]));
     for (kind, definition) in [("topic", topic_definition()), ("user", user_definition())] {
-        let parts = self::parts(definition);
-        wanted = with_table(&wanted, &format!("{kind}-fields"), &spec(&parts["spec"]));
-        wanted = with_table(
-            &wanted,
-            &format!("{kind}-status"),
-            &first_level(&parts["status"]),
-        );
+        let parts = parts(definition);
+        check(&format!("{kind}-fields"), spec(&parts["spec"]));
+        check(&format!("{kind}-status"), first_level(&parts["status"]));
     }
-    if std::env::var_os("DMQ_WRITE").is_some() {
-        std::fs::write(page, wanted).unwrap();
-        return;
-    }
-    let command = "DMQ_WRITE=1 cargo test -p dmq-crd manual_lists_every_field";
-    assert!(text == wanted, "{} is stale; run {command}", page.display());
 }
 
 fn parts(definition: CustomResourceDefinition) -> Value {
     let definition = serde_json::to_value(definition).unwrap();
     definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"].clone()
-}
-
-/// Returns `page` with the text between the `name` markers replaced by `table`.
-fn with_table(page: &str, name: &str, table: &str) -> String {
-    let begin = format!("<!-- {name}:begin -->\n");
-    let end = format!("<!-- {name}:end -->");
-    let (before, rest) = page.split_once(&begin).unwrap();
-    let (_, after) = rest.split_once(&end).unwrap();
-    format!("{before}{begin}{table}{end}{after}")
 }
 
 fn spec(schema: &Value) -> String {

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
 use clap::Subcommand;
-use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse, KafkaStatusResponse};
 use dmq_api::rest::quorum::QuorumResponse;
 
 use crate::connect::Connection;
+use crate::legacy;
 use crate::output::{Format, joined, key_values, line, print_stderr};
 use crate::table::Table;
 
@@ -44,7 +44,7 @@ impl Command {
         let mut whole = status(connection, &quorum).await?;
         let is_harmless = is_harmless(&whole);
         if whole.kafka.recovery_unconfirmed && whole.unchecked_brokers.is_none() {
-            whole.unchecked_brokers = fenced_brokers(connection, &whole.kafka).await?;
+            whole.unchecked_brokers = legacy::fenced_brokers(connection, &whole.kafka).await?;
         }
         let Self::ConfirmRecovery {
             force_cluster_id,
@@ -112,21 +112,6 @@ async fn status(
         print_stderr("The controller is not reachable from here, so the held brokers are unknown.");
     }
     Ok(status)
-}
-
-/// Stands in for the unchecked brokers of a controller from before version 0.3.0. A broker that is
-/// stopped, cut off or denied is fenced after a while.
-async fn fenced_brokers(
-    connection: &Connection,
-    status: &KafkaResponse,
-) -> anyhow::Result<Option<Vec<u32>>> {
-    if !status.is_controller {
-        return Ok(None);
-    }
-    let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
-    let is_held = |id: &u32| status.held_brokers.iter().any(|held| held.id == *id);
-    let fenced = brokers.iter().filter(|it| it.fenced).map(|it| it.id);
-    Ok(Some(fenced.filter(|id| !is_held(id)).collect()))
 }
 
 fn unchecked(status: &KafkaStatusResponse) -> String {

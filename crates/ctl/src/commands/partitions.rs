@@ -15,6 +15,7 @@ use self::elect::Elect;
 use crate::commands::rejoin::Rejoin;
 use crate::commands::topic_lookup;
 use crate::connect::{Connection, Freshness};
+use crate::legacy::with_inferred_states;
 use crate::output::{Format, joined, or_dash};
 use crate::sizes::{OfTopics, Scope, age_cell, bytes_cell};
 use crate::table::Table;
@@ -226,11 +227,6 @@ fn rows_of(topic: &TopicResponse) -> Vec<TopicPartition> {
             partition,
         })
         .collect()
-}
-
-/// Gives rows that have no state the one that the client infers for an older node's rows.
-fn with_inferred_states(rows: &[TopicPartition]) -> anyhow::Result<Vec<PartitionStatus>> {
-    Ok(serde_json::from_slice(&serde_json::to_vec(rows)?)?)
 }
 
 /// Builds the table for `format`. The columns of a reassignment follow the others, which scripts

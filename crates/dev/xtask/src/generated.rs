@@ -10,17 +10,15 @@ use crate::workspace::{TEST_PROFILE, build_server, cargo, lock_binaries, root};
 /// The Cargo argument that enables the protobuf generator.
 pub(crate) const PROTOBUF: &str = "--features=dmq-xtask/protobuf";
 
-/// A committed file and the command that generates it.
+/// A committed file and its generator.
 pub(crate) struct GeneratedFile {
     pub(crate) file: &'static str,
-    pub(crate) command: &'static str,
     pub(crate) generate: fn() -> anyhow::Result<String>,
 }
 
 /// The server's OpenAPI document.
 pub(crate) const OPENAPI: GeneratedFile = GeneratedFile {
     file: "manifests/openapi.json",
-    command: "openapi",
     generate: || {
         let _turn = lock_binaries()?;
         let mut server = Command::new(build_server(TEST_PROFILE)?);
@@ -34,22 +32,18 @@ pub(crate) const OPENAPI: GeneratedFile = GeneratedFile {
 pub(crate) const CRDS: [GeneratedFile; 4] = [
     GeneratedFile {
         file: "manifests/crds/dmqmetadatabackups.yaml",
-        command: "crds",
         generate: || definition("dmqmetadatabackups"),
     },
     GeneratedFile {
         file: "manifests/crds/dmqmetadataclusters.yaml",
-        command: "crds",
         generate: || definition("dmqmetadataclusters"),
     },
     GeneratedFile {
         file: "manifests/crds/dmqtopics.yaml",
-        command: "crds",
         generate: || definition("dmqtopics"),
     },
     GeneratedFile {
         file: "manifests/crds/dmqusers.yaml",
-        command: "crds",
         generate: || definition("dmqusers"),
     },
 ];
@@ -76,12 +70,10 @@ fn definition(kind: &str) -> anyhow::Result<String> {
 pub(crate) const MESSAGES: [GeneratedFile; 2] = [
     GeneratedFile {
         file: "crates/api/proto/peer.rs",
-        command: "messages",
         generate: || messages("crates/api/proto/peer.proto", &["."]),
     },
     GeneratedFile {
         file: "crates/metadata/proto/log.rs",
-        command: "messages",
         generate: || messages("crates/metadata/proto/log.proto", &[]),
     },
 ];

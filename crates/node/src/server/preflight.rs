@@ -17,7 +17,7 @@ const VOTERS: [usize; 4] = [1, 3, 5, 7];
 pub(super) fn check(config: &Config, bootstrap: bool) -> Result<(), Failure> {
     check_token_file(config)?;
     check_certificates(config)?;
-    // The quorum works without sizes, and every new connection to a broker reads the files again.
+    // The quorum works without the connection to the brokers, which reads the files each time.
     if let Some(Err(error)) = config.brokers().map(brokers::check_files) {
         tracing::warn!("sizes are unknown until this is fixed: {error}");
     }

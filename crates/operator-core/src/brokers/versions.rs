@@ -1,6 +1,8 @@
 //! The earlier versions of a Secret that brokers read only at startup. They are recorded on the
 //! Secret, so that a pod's age shows which one its broker has loaded.
 
+mod legacy;
+
 use dmq_crd::names::annotation;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
@@ -28,23 +30,10 @@ pub(super) struct EarlierVersion {
 
 impl EarlierVersions {
     pub fn of(secret: &ObjectMeta) -> Self {
-        let text = |key: &str| secret.annotations.as_ref()?.get(key);
-        let recorded = text(annotation::EARLIER_VERSIONS);
-        if let Some(versions) = recorded.and_then(|it| serde_json::from_str(it).ok()) {
-            return versions;
-        }
-        // Up to release 0.5.0, only the last change was recorded.
-        let time = |key| text(key)?.parse::<Timestamp>().ok();
-        let is_after_creation = |changed: &Timestamp| {
-            let created = secret.creation_timestamp.as_ref();
-            created.is_some_and(|Time(created)| changed.duration_since(*created) > PROPAGATION)
-        };
-        let last = time(annotation::CHANGED_AT).filter(is_after_creation);
-        let last = last.map(|replaced_at| EarlierVersion {
-            replaced_at,
-            deadline: time(annotation::PREVIOUS_EXPIRY),
-        });
-        Self(last.into_iter().collect())
+        let annotations = secret.annotations.as_ref();
+        let recorded = annotations.and_then(|all| all.get(annotation::EARLIER_VERSIONS));
+        let versions = recorded.and_then(|text| serde_json::from_str(text).ok());
+        versions.unwrap_or_else(|| Self(Vec::from_iter(legacy::last_change(secret))))
     }
 
     pub fn write_to(&self, secret: &mut ObjectMeta) {

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Volume, VolumeMount};
 
 use super::meta::Desired;
 use super::volumes::{mount_read_only, secret};
-use super::{effective, sizes};
+use super::{broker_connection, effective};
 
 /// Number of pods among the bootstrap servers. With up to five nodes, every majority includes one.
 const BOOTSTRAP_PODS: i32 = 3;
@@ -54,7 +54,7 @@ impl<'a> Desired<'a> {
         ];
         let given = spec_config::all().filter(|it| is_for_kafka(it.path));
         settings.extend(given.filter_map(|it| Some((*it, self.node_value(it)?))));
-        settings.extend(sizes::settings(self.cluster));
+        settings.extend(broker_connection::settings(self.cluster));
         settings.retain(|(_, value)| !value.is_empty());
         settings.extend(self.tls_settings(TlsPort::Kafka));
         settings
@@ -84,7 +84,7 @@ impl<'a> Desired<'a> {
 
     fn secret_key(&self, setting: &Setting) -> Option<(&'a str, &'a str)> {
         self.kafka_listener()?;
-        sizes::secret_key(self.given(setting)?)
+        broker_connection::secret_key(self.given(setting)?)
     }
 
     pub(super) fn kafka_secret_volumes(&self) -> impl Iterator<Item = (Volume, VolumeMount)> {

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::manifest::OwnedResource;
 use super::meta::Desired;
 use super::volumes::{mount_read_only, secret};
-use super::{effective, sizes};
+use super::{broker_connection, effective};
 
 /// Maximum quorum size.
 const NODES_MAX: i32 = 7;
@@ -180,7 +180,10 @@ impl Desired<'_> {
                 mount_read_only(&volume, &mount_dir(&volume)),
             )
         })
-        .chain(self.kafka_listener().and(sizes::volume(self.cluster)))
+        .chain(
+            self.kafka_listener()
+                .and(broker_connection::volume(self.cluster)),
+        )
         .chain(self.kafka_secret_volumes())
         .collect()
     }

@@ -1,6 +1,6 @@
 //! Tests for the resource builders. Each case is a directory in `testdata/desired/`, where
 //! `cluster.yaml` is the input and the other files are the expected output. Regenerate them with
-//! `UPDATE_GOLDENS=1 cargo test -p dmq-operator-core`.
+//! `cargo xtask fix`.
 
 mod backup;
 mod certificate;

@@ -15,7 +15,7 @@ use super::format::{
     is_service_name, is_version,
 };
 use super::meta::Desired;
-use super::{config, pod, sizes};
+use super::{broker_connection, config, pod};
 use crate::schedule::Schedule;
 use crate::settings::Settings;
 
@@ -142,7 +142,7 @@ fn external_postgres(
 }
 
 fn configuration(cluster: &DmqMetadataCluster, found: &mut Violations) {
-    let mut specific = sizes::violations(cluster);
+    let mut specific = broker_connection::violations(cluster);
     specific.extend(listener_settings(cluster));
     for (setting, rule) in &specific {
         let value = cluster.spec.config.get(setting.path);
@@ -155,7 +155,7 @@ fn configuration(cluster: &DmqMetadataCluster, found: &mut Violations) {
             continue;
         }
         let setting = spec_config::all()
-            .chain(sizes::all())
+            .chain(broker_connection::all())
             .find(|setting| setting.paths().any(|path| path == key));
         let rule = setting.map_or_else(
             || "this key is unknown or managed by the operator".to_owned(),
@@ -182,12 +182,12 @@ fn listener_settings(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Sett
     );
     let users = check(
         table::KAFKA_SASL_PLAIN_USERS_FILE,
-        |file| sizes::secret_key(file).is_some(),
+        |file| broker_connection::secret_key(file).is_some(),
         "the name of a Secret and one of its keys, such as kafka-users/users.yaml",
     );
     let token_key = check(
         table::KAFKA_TOKENS_SECRET_KEY_FILE,
-        |file| sizes::secret_key(file).is_some(),
+        |file| broker_connection::secret_key(file).is_some(),
         "the name of a Secret and one of its keys, such as kafka-tokens/secret-key",
     );
     name.into_iter().chain(users).chain(token_key)

@@ -126,3 +126,8 @@ fn duration_flags_accept_units_and_bare_numbers() {
         assert_eq!(parse(&["--lease-seconds", text]).lease_seconds, 120);
     }
 }
+
+#[test]
+fn list_of_flags_is_up_to_date() {
+    dmq_golden::check_commands(&<Args as clap::CommandFactory>::command(), |_| true);
+}

@@ -5,6 +5,8 @@
 //! If two operators race, the API server rejects one write. Other operators ignore the resource
 //! while that Lease is being renewed, and one of them takes over when renewals stop.
 
+mod legacy;
+
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -19,11 +21,6 @@ use crate::key::Key;
 /// How long to wait after a Lease expires before taking over. During an upgrade, this lets the same
 /// release's next pod acquire it.
 const GRACE: Duration = Duration::from_secs(30);
-/// How long to defer to an older operator before checking for it again. Older versions do not know
-/// `status.operator` and remove it on every status write.
-const RECHECK_INTERVAL: Duration = Duration::from_mins(10);
-/// How logs and Events refer to such an operator.
-const OLDER_OPERATOR: &str = "an older dmq-operator release";
 
 /// Tracks which operator is known to manage each custom resource.
 #[derive(Debug, Default)]
@@ -88,40 +85,6 @@ impl Ownership {
     pub(super) fn forget(&self, key: &Key) {
         let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
         objects.remove(key);
-    }
-
-    /// Detects an older operator from `status.operator` having been cleared after it named this
-    /// one.
-    fn earlier_version(
-        &self,
-        key: &Key,
-        uid: Option<String>,
-        names_this: bool,
-        now: Instant,
-    ) -> Option<OtherOperator> {
-        let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = objects.remove(key);
-        if names_this {
-            objects.insert(key.clone(), Manager::This(uid));
-            return None;
-        }
-        let since = match before {
-            Some(Manager::This(known)) if known == uid => now,
-            Some(Manager::Other(name, since))
-                if name == OLDER_OPERATOR && now < since + RECHECK_INTERVAL =>
-            {
-                since
-            }
-            _ => return None,
-        };
-        objects.insert(
-            key.clone(),
-            Manager::Other(OLDER_OPERATOR.to_owned(), since),
-        );
-        Some(OtherOperator {
-            name: OLDER_OPERATOR.to_owned(),
-            is_new: since == now,
-        })
     }
 
     fn record_other(&self, key: &Key, name: &str, now: Instant) -> OtherOperator {

@@ -8,35 +8,9 @@ use std::path::Path;
 use super::command;
 use super::world::World;
 
-/// Runs a scenario and describes the first mismatch, if any. With `update`, rewrites the file
-/// instead.
-pub(crate) fn check(file: &Path, update: bool) -> Option<String> {
-    let text = fs::read_to_string(file).unwrap();
-    let actual = replay(file, &text);
-    if actual == text {
-        return None;
-    }
-    if update {
-        fs::write(file, actual).unwrap();
-        return None;
-    }
-    let (expected, found): (Vec<_>, Vec<_>) = (text.lines().collect(), actual.lines().collect());
-    let same = expected
-        .iter()
-        .zip(&found)
-        .take_while(|(a, b)| a == b)
-        .count();
-    let line = |lines: &[&str]| (*lines.get(same).unwrap_or(&"(end)")).to_owned();
-    let (name, number) = (file.display(), same + 1);
-    Some(format!(
-        "{name}:{number}\n  expected: {}\n  found:    {}",
-        line(&expected),
-        line(&found)
-    ))
-}
-
 /// Returns the file's text with each expected output replaced by the actual output.
-fn replay(file: &Path, text: &str) -> String {
+pub(crate) fn replay(file: &Path) -> String {
+    let text = fs::read_to_string(file).unwrap();
     let mut world = World::default();
     let mut out = String::new();
     let mut lines = text.lines().enumerate().peekable();

@@ -8,7 +8,7 @@ pub enum FenceReason {
     ControlledShutdown,
     /// Its heartbeat asked for it.
     Requested,
-    /// It has no replicas, and its metadata log is from another history.
+    /// It is held, and has no replicas.
     Held,
 }
 

@@ -7,7 +7,7 @@ use axum::response::Response;
 use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::jobs::Job;
 use dmq_api::rest::query::ReadQuery;
-use dmq_controller::health::{self, BrokerConnection, ConnectionState, HealthObservations};
+use dmq_health::{BrokerConnection, ConnectionState, HealthObservations};
 use dmq_metadata::{BrokerId, Image, StateCounts};
 use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::ids::now;
@@ -73,7 +73,7 @@ pub(super) fn assess(
     let status = app.handle.status();
     let listener = app.kafka.as_ref().filter(|_| status.is_leader());
     let certificates = listener.map(|listener| (listener.certificates)());
-    health::assess_brokers(&HealthObservations {
+    dmq_health::assess_brokers(&HealthObservations {
         now: now(),
         image,
         status: &status,

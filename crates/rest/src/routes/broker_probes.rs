@@ -12,7 +12,7 @@ use dmq_api::rest::broker_health::{
     NAMED_PARTITIONS_MAX,
 };
 use dmq_api::rest::query::Consistency;
-use dmq_controller::health::lowering_warnings;
+use dmq_health::lowering_warnings;
 use dmq_metadata::kafka::HoldCause;
 use dmq_metadata::{BrokerId, Image, Partition, Rejection, RejectionCode, StopImpact, min_isr};
 use dmq_runtime::handle::Handle;

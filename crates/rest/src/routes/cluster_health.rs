@@ -1,4 +1,4 @@
-//! Serves the verdict on the whole cluster, whose rules are in [`dmq_controller::health`].
+//! Serves the verdict on the whole cluster, whose rules are in [`dmq_health`].
 
 use std::sync::Arc;
 
@@ -6,7 +6,6 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::query::ReadQuery;
-use dmq_controller::health;
 use utoipa_axum::routes;
 
 use super::summary::on_scan_thread;
@@ -44,17 +43,22 @@ async fn get_health(
             let scan = on_scan_thread(move || {
                 let jobs = jobs::rows(&app, &view.image);
                 let brokers = broker_health::assess(&app, &view.image, &jobs, counts, untested);
-                (brokers, health::notes(jobs, &view.image))
+                (brokers, dmq_health::notes(jobs, &view.image))
             });
             scan.await?
         }
         Err(error) if is_linearizable => return Err(error),
-        Err(error) => (health::unknown_brokers(&error.problem().detail), Vec::new()),
+        Err(error) => (
+            dmq_health::unknown_brokers(&error.problem().detail),
+            Vec::new(),
+        ),
     };
     if is_linearizable {
         app.health.confirm_voters(&app.handle).await;
     }
     let status = app.handle.status();
     let quorum = app.health.assessment(&status, &app.tls);
-    respond::json(&health::assess_cluster(&status, &quorum, brokers, notes))
+    respond::json(&dmq_health::assess_cluster(
+        &status, &quorum, brokers, notes,
+    ))
 }

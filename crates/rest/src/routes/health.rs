@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::quorum::HealthResponse;
 use dmq_api::status::Code;
-use dmq_controller::health::log_directories;
+use dmq_health::log_directories;
 use dmq_runtime::handle::Handle;
 use dmq_runtime::metrics;
 use http::HeaderValue;

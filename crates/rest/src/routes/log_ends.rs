@@ -5,7 +5,7 @@ use axum::response::Response;
 use dmq_api::rest::log_ends::{LogEndList, ReplicaLogEnd};
 use dmq_api::rest::query::Consistency;
 use dmq_controller::elections::LogEnds;
-use dmq_controller::health::why_logs_are_not_compared;
+use dmq_health::why_logs_are_not_compared;
 use dmq_metadata::longest_log::{self, candidates};
 use dmq_metadata::{BrokerId, Image, Partition, PartitionKey, TopicId};
 use dmq_runtime::brokers::BrokerClient;

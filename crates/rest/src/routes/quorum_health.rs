@@ -1,8 +1,8 @@
-//! Serves the controller's verdict and the health events. Both work without a majority.
+//! Serves the controller's verdict on the quorum, even without a majority.
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::health::{ExplainedEvents, QuorumHealth};
+use dmq_api::rest::health::QuorumHealth;
 use utoipa_axum::routes;
 
 use crate::error::ApiError;
@@ -10,7 +10,7 @@ use crate::http::respond;
 use crate::state::{App, Routes};
 
 pub(crate) fn routes() -> Vec<Routes> {
-    vec![routes!(get_quorum_health), routes!(list_health_events)]
+    vec![routes!(get_quorum_health)]
 }
 
 /// Returns the controller's verdict on the health of the quorum.
@@ -23,15 +23,4 @@ pub(crate) fn routes() -> Vec<Routes> {
 )]
 async fn get_quorum_health(State(app): State<App>) -> Result<Response, ApiError> {
     respond::json(&app.health.verdict(&app.handle.status(), &app.tls))
-}
-
-/// Lists the changes to members and brokers that this node has noticed since it started.
-#[utoipa::path(
-    get, path = "/quorum/health/events", tag = "quorum", operation_id = "listHealthEvents",
-    responses((status = 200, description = "The last 1,024 events", body = ExplainedEvents))
-)]
-async fn list_health_events(State(app): State<App>) -> Result<Response, ApiError> {
-    let mut events = app.health.events();
-    events.moves = app.jobs.events();
-    respond::json(&events)
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dmq_api::rest::broker_health::{BrokerHealth, FindingKind};
 use dmq_api::rest::quarantine::QuarantineStage;
-use dmq_controller::stalls::{Evidence, Finding, Obstacle};
+use dmq_controller::stalls::{Finding, Obstacle, Symptom};
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{
     AlterConfigs, BrokerId, Command, ConfigAction, ConfigEdit, ConfigResource, FeatureLevel, Scope,
@@ -24,10 +24,10 @@ async fn health(server: &TestServer) -> BrokerHealth {
     serde_json::from_value(server.get("/broker-health").await.json()).unwrap()
 }
 
-fn suspect(server: &TestServer, id: u32, evidence: Evidence, obstacle: Obstacle) {
+fn suspect(server: &TestServer, id: u32, symptom: Symptom, obstacle: Obstacle) {
     let finding = Finding {
         broker: BrokerId(id),
-        evidence,
+        symptom,
         since: Duration::ZERO,
         obstacle: Some(obstacle),
     };
@@ -113,7 +113,7 @@ async fn quarantine_and_its_preview_require_level_8() {
 #[tokio::test]
 async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
     let server = cluster().await;
-    let evidence = Evidence::StuckFetch;
+    let symptom = Symptom::StuckFetch;
     for (obstacle, command, is_critical) in [
         (Obstacle::StillReplicating, "brokers get 1", false),
         (Obstacle::ControllerUnsure, "brokers list", false),
@@ -122,7 +122,7 @@ async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
         (Obstacle::FeatureLevel, "brokers get 1", true),
         (Obstacle::ReportOnly, "brokers quarantine 1 --dry-run", true),
     ] {
-        suspect(&server, 1, evidence.clone(), obstacle);
+        suspect(&server, 1, symptom.clone(), obstacle);
         let found = health(&server).await.problems.remove(0);
         assert_eq!(found.kind, FindingKind::BrokerSuspected);
         assert_eq!(found.subject.as_deref(), Some("broker/1"));
@@ -130,7 +130,7 @@ async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
             (found.command.as_str(), found.is_critical),
             (command, is_critical)
         );
-        let summary = format!("broker 1 appears to be sick ({evidence})");
+        let summary = format!("broker 1 appears to be sick ({symptom})");
         let advice = found.advice.unwrap();
         assert_eq!(found.summary, summary);
         assert_eq!(
@@ -138,7 +138,7 @@ async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
             format!("{summary}; it is not quarantined because {obstacle}; {advice}")
         );
     }
-    let headline = format!("Broker 1 appears to be sick ({evidence}).");
+    let headline = format!("Broker 1 appears to be sick ({symptom}).");
     assert_eq!(server.get("/health").await.json()["headline"], headline);
 }
 
@@ -146,21 +146,21 @@ async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
 async fn broker_that_is_slow_or_has_no_replicas_is_only_a_warning() {
     let server = cluster().await;
     let peers = vec![BrokerId(2), BrokerId(3)];
-    for (id, evidence, obstacle, kind) in [
+    for (id, symptom, obstacle, kind) in [
         (
             1,
-            Evidence::Slow { peers },
+            Symptom::Slow { peers },
             Obstacle::OnlySlow,
             FindingKind::BrokerSlow,
         ),
         (
             4,
-            Evidence::StuckFetch,
+            Symptom::StuckFetch,
             Obstacle::ReportOnly,
             FindingKind::BrokerSuspected,
         ),
     ] {
-        suspect(&server, id, evidence, obstacle);
+        suspect(&server, id, symptom, obstacle);
         let found = health(&server).await;
         assert!(found.problems.is_empty(), "{found:?}");
         assert_eq!(
@@ -173,7 +173,7 @@ async fn broker_that_is_slow_or_has_no_replicas_is_only_a_warning() {
 #[tokio::test]
 async fn automatic_quarantine_replaces_the_suspicion_and_becomes_a_warning_on_probation() {
     let server = cluster().await;
-    suspect(&server, 1, Evidence::StuckFetch, Obstacle::Starting);
+    suspect(&server, 1, Symptom::StuckFetch, Obstacle::Starting);
     set_automatically(&server, Stage::Quarantined);
     let found = health(&server).await;
     let kinds: Vec<_> = found.problems.iter().map(|it| it.kind).collect();

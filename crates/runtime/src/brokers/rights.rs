@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use dmq_controller::health::DeniedRights;
+use dmq_health::DeniedRights;
 use dmq_kafka::client::ClientError;
 use dmq_kafka::client::log_ends::Inquiry;
 use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Image, LogIndex, PartitionKey};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use dmq_kafka::sasl::Mechanism;
 use dmq_metadata::ListenerName;
 use dmq_settings::Setting;
-use dmq_settings::sizes::{self, Conflict, ListenerTls, Protocol};
+use dmq_settings::broker_connection::{self, Conflict, ListenerTls, Protocol};
 use dmq_settings::table::{
     KAFKA_BROKERS_CA_FILE as CA_FILE, KAFKA_BROKERS_CERTIFICATE_FILE as CERTIFICATE_FILE,
     KAFKA_BROKERS_CONNECT, KAFKA_BROKERS_ELECTION_WAIT_MS, KAFKA_BROKERS_INTERVAL_MS,
@@ -114,7 +114,7 @@ fn protocol(values: &Values<'_>, own: Option<&TlsConfig>) -> Result<Protocol, Co
     };
     let given = values.text(PROTOCOL)?;
     let is_set = |key: &Setting| values.table.contains_key(key.path);
-    sizes::protocol(given.as_deref(), is_set, own).map_err(|conflict| match conflict {
+    broker_connection::protocol(given.as_deref(), is_set, own).map_err(|conflict| match conflict {
         Conflict::Protocol(rule) => values.invalid(PROTOCOL, given.unwrap_or_default(), rule),
         Conflict::Missing(Setting { path: key, .. }, rule) => ConfigError::Missing { key, rule },
     })
@@ -217,8 +217,8 @@ mod tests {
                      key-file: /f, ca-file: /g, verify-hostname: false}";
         let config = from_file(&format!("{own}\n{given}"), &[]);
         assert_eq!(config.brokers(), from_file(own, &[]).brokers());
-        let sizes = config.brokers().unwrap();
-        assert!(sizes.login.is_none() && sizes.tls.as_ref().unwrap().verifies_hostname);
+        let connection = config.brokers().unwrap();
+        assert!(connection.login.is_none() && connection.tls.as_ref().unwrap().verifies_hostname);
         assert!(config.warnings[0].contains("`kafka.brokers.listener` is not set"));
     }
 

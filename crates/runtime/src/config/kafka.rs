@@ -47,7 +47,7 @@ pub struct KafkaConfig {
     pub principal_mapper: PrincipalMapper,
     pub policy: Policy,
     pub tokens: TokensConfig,
-    /// `None` unless the controller asks the brokers for sizes.
+    /// `None` unless the controller connects to the brokers.
     pub brokers: Option<BrokersConfig>,
 }
 
@@ -231,7 +231,7 @@ fn require_authentication(values: &Values<'_>, config: &KafkaConfig) -> Result<(
 fn broker_thread_pools(values: &Values<'_>) -> Result<Vec<(String, u64)>, ConfigError> {
     let key = KAFKA_BROKER_THREAD_POOLS;
     let list = values.text(key)?.unwrap_or_default();
-    key.sizes(&list)
+    key.pool_sizes(&list)
         .ok_or_else(|| values.invalid(key, &list, key.rule()))
 }
 

@@ -2,33 +2,16 @@
 //! example file must load.
 
 use std::fmt::Write as _;
-use std::path::Path;
 
 use dmq_settings::table::SETTINGS;
 
 use super::{Sources, load};
 
 const PAGE: &str = "../../docs/reference/configuration.md";
-const BEGIN: &str = "<!-- keys:begin -->\n";
-const END: &str = "<!-- keys:end -->";
 
-/// Set `DMQ_WRITE=1` to regenerate the table instead of checking it.
 #[test]
-fn manual_lists_every_key() {
-    let page = Path::new(PAGE);
-    let text = std::fs::read_to_string(page).unwrap();
-    let (before, rest) = text.split_once(BEGIN).unwrap();
-    let (table, after) = rest.split_once(END).unwrap();
-    if std::env::var_os("DMQ_WRITE").is_some() {
-        std::fs::write(page, [before, BEGIN, &keys(), END, after].concat()).unwrap();
-        return;
-    }
-    let command = "DMQ_WRITE=1 cargo test -p dmq-node manual_lists_every_key";
-    assert!(
-        table == keys(),
-        "{} is out of date; run {command}",
-        page.display()
-    );
+fn table_of_keys_is_up_to_date() {
+    dmq_golden::check_section("docs/reference/configuration.md", "keys", &keys());
 }
 
 #[test]

@@ -8,7 +8,7 @@ use dmq_settings::table::{
     TLS_MANAGEMENT_MODE, TLS_PEERS_MODE, TLS_SERVER_CA_FILE, TLS_SERVER_MODE,
     WRONG_TOKENS_PER_SECOND,
 };
-use dmq_settings::{Setting, sizes};
+use dmq_settings::{Setting, broker_connection};
 
 use super::sources::Table;
 use super::values::display;
@@ -146,7 +146,7 @@ fn without_client_certificates(table: &Table) -> Option<String> {
 
 fn without_broker_listener(table: &Table) -> Option<String> {
     let listener = KAFKA_BROKERS_LISTENER;
-    let keys = sizes::SECURITY
+    let keys = broker_connection::SECURITY
         .into_iter()
         .filter(|key| is_set_on_listener(table, *key));
     let ignored: Vec<String> = keys.map(|key| format!("`{key}`")).collect();

@@ -2,7 +2,6 @@
 
 mod turn;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +22,7 @@ use self::turn::{TermScheduler, Turn};
 use super::{Moment, Tenure};
 use crate::brokers::{BrokerClient, Snapshot, blocking, uptime};
 use crate::handle::{Handle, HandleError};
+use crate::health::legacy::MoveEvents;
 
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -51,7 +51,7 @@ struct Published {
     /// The term to which the board belongs.
     term: Option<Term>,
     board: Board,
-    events: VecDeque<MoveEvent>,
+    events: MoveEvents,
 }
 
 impl JobRunner {
@@ -92,7 +92,7 @@ impl JobRunner {
 
     /// Returns the latest reverts and failures, oldest first.
     pub fn events(&self) -> Vec<MoveEvent> {
-        self.published.borrow().events.iter().cloned().collect()
+        self.published.borrow().events.to_vec()
     }
 
     /// Assesses a plan, and stores it in a new job or in the unfinished one with the same goal.

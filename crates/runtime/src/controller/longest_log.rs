@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use dmq_controller::elections::{BACKOFF, Elections, LogEnds, Probe, SHORT_WAIT};
+use dmq_controller::elections::{BACKOFF, Elections, LogEnds, RoundPlan, SHORT_WAIT};
 use dmq_metadata::{Command, Election, Image, Partition, PartitionKey, UpdateLeader, longest_log};
 use tokio::time::sleep;
 
@@ -43,15 +43,15 @@ async fn round(
             asked,
         )
     };
-    let (probe, mut elections, asked) = blocking(start).await?;
+    let (plan, mut elections, asked) = blocking(start).await?;
     let tenure = Tenure::at(handle, &asked.status);
-    let (questions, wait) = match probe {
-        Probe::Configure(command) => {
+    let (questions, wait) = match plan {
+        RoundPlan::Configure(command) => {
             commit(tenure, vec![command]).await;
             return Ok(elections);
         }
-        Probe::Elect(questions) => (questions, TIMEOUT),
-        Probe::StandBy(questions) => (questions, SHORT_WAIT),
+        RoundPlan::Elect(questions) => (questions, TIMEOUT),
+        RoundPlan::StandBy(questions) => (questions, SHORT_WAIT),
     };
     let Some(client) = client else {
         return Ok(elections);

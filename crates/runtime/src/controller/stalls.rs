@@ -100,12 +100,12 @@ impl Publisher {
     fn findings(&self, findings: Vec<Finding>, image: &Image, now: Duration) -> Vec<Finding> {
         let mut new = Vec::new();
         let before = self.0.findings.borrow().clone();
-        let verdict = |it: &Finding| (it.broker, it.evidence.name(), it.obstacle);
+        let verdict = |it: &Finding| (it.broker, it.symptom.name(), it.obstacle);
         for finding in &findings {
             if before.iter().all(|it| verdict(it) != verdict(finding)) {
                 tracing::warn!(
                     broker = finding.broker.0,
-                    evidence = finding.evidence.to_string(),
+                    evidence = finding.symptom.to_string(),
                     lasted = ?now.saturating_sub(finding.since),
                     not_quarantined_because = finding.obstacle.map(|it| it.to_string()),
                     "a Kafka broker looks sick"
@@ -143,7 +143,7 @@ async fn record(tenure: Tenure, finding: Finding) {
             obstacle.unwrap_or_default()
         ),
     };
-    let text = finding.evidence.to_string();
+    let text = finding.symptom.to_string();
     let evidence = vec![Evidence { subject, text }];
     if let Err(error) = tenure
         .commit_with(Command::RecordEvent(event), evidence)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use dmq_controller::health::tokens::{BrokerKeys, KeyFault};
+use dmq_health::tokens::{BrokerKeys, KeyFault};
 use dmq_kafka::client::tokens::BrokerKey;
 use dmq_metadata::{Command, Image, RemoveExpiredTokens};
 use tokio::time::sleep;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dmq_controller::health::quorum::{self, MemberObservation, MissingVerdict, QuorumAssessment};
+use dmq_health::quorum::{self, MemberObservation, MissingVerdict, QuorumAssessment};
 use dmq_metadata::MemberId;
 
 use super::SelfReport;

@@ -245,7 +245,7 @@ impl KafkaMetrics {
             };
             let labels = vec![
                 ("broker", finding.broker.to_string()),
-                ("evidence", finding.evidence.name().to_owned()),
+                ("evidence", finding.symptom.name().to_owned()),
                 ("obstacle", obstacle.name().to_owned()),
             ];
             self.sick.get_or_create(&labels).set(1);

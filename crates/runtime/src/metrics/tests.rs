@@ -16,11 +16,10 @@ use dmq_replica::{AlarmKind, MemberIdentity, Status};
 use http::{Method, StatusCode};
 
 use super::{BrokerProgress, Metrics};
-use crate::health::{Evidence, Finding, Obstacle};
+use crate::health::{Finding, Obstacle, Symptom};
 
-/// Set `DMQ_WRITE=1` to regenerate the table instead of checking it.
 #[test]
-fn manual_lists_every_metric() {
+fn table_of_metrics_is_up_to_date() {
     // Every metric needs a sample, which is what reveals its labels.
     let metrics = Metrics::new();
     let status = controller_with_an_alarm();
@@ -61,7 +60,7 @@ fn manual_lists_every_metric() {
     };
     let finding = Finding {
         broker: BrokerId(1),
-        evidence: Evidence::StuckFetch,
+        symptom: Symptom::StuckFetch,
         since: Duration::ZERO,
         obstacle: Some(Obstacle::ReportOnly),
     };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use dmq_raft::Role;
 
 use super::{Scene, TIMEOUT, compare, end};
-use crate::elections::{ConnectionSettings, Elections, Found, Probe};
+use crate::elections::{ConnectionSettings, Elections, Found, RoundPlan};
 use crate::fixtures::Node;
 
 const CONNECTION: ConnectionSettings = ConnectionSettings {
@@ -25,8 +25,8 @@ fn after_outage(recovered: &[u32]) -> Node {
 fn round(elections: &mut Elections, node: &mut Node, second: u64) -> Option<u32> {
     node.now = Duration::from_secs(second);
     let commands = match elections.start_round(node.local(), Some(CONNECTION)) {
-        Probe::Configure(command) => vec![command],
-        Probe::Elect(questions) | Probe::StandBy(questions) => {
+        RoundPlan::Configure(command) => vec![command],
+        RoundPlan::Elect(questions) | RoundPlan::StandBy(questions) => {
             let mut found = Found::default();
             for (broker, keys) in questions {
                 found.ends.push((broker, keys[0], end(0, broker.0.into())));
@@ -71,8 +71,8 @@ fn wait_starts_over_in_a_new_term() {
 fn comparison_is_enabled_during_a_hold_but_not_disabled() {
     let mut node = after_outage(&[]);
     node.status.is_leadership_frozen = true;
-    let probe = Elections::default().start_round(node.local(), None);
-    assert!(matches!(probe, Probe::StandBy(_)), "{probe:?}");
+    let plan = Elections::default().start_round(node.local(), None);
+    assert!(matches!(plan, RoundPlan::StandBy(_)), "{plan:?}");
     node.cluster.expect(compare(false));
     round(&mut Elections::default(), &mut node, 0);
     assert!(node.cluster.image.compares_logs());

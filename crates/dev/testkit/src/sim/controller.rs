@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use dmq_controller::balancer::{self, Balancer};
 use dmq_controller::crashes::{ConnectionId, CrashDetector, ProbeOutcome, ports_of};
-use dmq_controller::elections::{ConnectionSettings, Elections, Found, Probe, SHORT_WAIT};
+use dmq_controller::elections::{ConnectionSettings, Elections, Found, RoundPlan, SHORT_WAIT};
 use dmq_controller::removals::{Heartbeats, Removals};
 use dmq_controller::stalls::{
     self, Contacts, Finding, Mode, Observations, Question, Reading, StallDetector, Timeouts,
@@ -197,8 +197,8 @@ impl Controller {
             election_wait: Duration::from_micros(ELECTION_WAIT),
         });
         let questions = match self.elections.start_round(local, connection) {
-            Probe::Configure(command) => return vec![command],
-            Probe::Elect(questions) | Probe::StandBy(questions) => questions,
+            RoundPlan::Configure(command) => return vec![command],
+            RoundPlan::Elect(questions) | RoundPlan::StandBy(questions) => questions,
         };
         let found = around.cluster.log_ends(local.image, &questions);
         if !found.failed.is_empty() {

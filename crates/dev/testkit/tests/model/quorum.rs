@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dmq_controller::LocalState;
-use dmq_controller::elections::{ConnectionSettings, Elections, Found, Probe, Questions};
+use dmq_controller::elections::{ConnectionSettings, Elections, Found, Questions, RoundPlan};
 use dmq_controller::removals::{Heartbeats, Removals};
 use dmq_metadata::fixtures::{
     Cluster, assigned, by_name, isr_proposal, kafka_broker, reassign, serving_at, set,
@@ -449,7 +449,7 @@ fn ask(elections: &mut Elections, local: LocalState<'_>) -> Questions {
         has_listener: true,
         election_wait: ELECTION_WAIT,
     };
-    let Probe::Elect(questions) = elections.start_round(local, Some(connection)) else {
+    let RoundPlan::Elect(questions) = elections.start_round(local, Some(connection)) else {
         unreachable!("the node is the controller, and compares logs");
     };
     questions

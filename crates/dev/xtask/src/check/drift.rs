@@ -9,12 +9,11 @@ pub(super) fn check() -> anyhow::Result<Verdict> {
     let mut drifted = Vec::new();
     for generated in all() {
         if !is_stored(generated.file, &(generated.generate)()?) {
-            drifted.push((generated.file.to_owned(), generated.command));
+            drifted.push(generated.file.to_owned());
         }
     }
-    drifted.extend(charts::drifted()?.into_iter().map(|file| (file, "charts")));
-    let finding =
-        |(file, command)| format!("{file} is out of date; run `cargo xtask {command} --write`");
+    drifted.extend(charts::drifted()?);
+    let finding = |file| format!("{file} is out of date; run `cargo xtask fix`");
     let findings: Vec<String> = drifted.into_iter().map(finding).collect();
     Ok(verdict(&findings))
 }

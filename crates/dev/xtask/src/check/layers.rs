@@ -1,10 +1,11 @@
 //! Checks `cargo metadata` against the table of allowed dependencies in crates/README.md, and
 //! the largest crates for import cycles.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail};
-use cargo_metadata::Package;
+use cargo_metadata::{DepKindInfo, DependencyKind, Metadata, Package, PackageId};
 
 use super::{Verdict, cycles, verdict};
 use crate::workspace::{dir, metadata, root};
@@ -12,10 +13,12 @@ use crate::workspace::{dir, metadata, root};
 const BEGIN: &str = "<!-- layers:begin -->";
 const END: &str = "<!-- layers:end -->";
 
-/// One row of the table: `| crate | may use | must not use |`.
+/// One row of the table: `| crate | may use | must not link | must not use |`.
 #[derive(Debug, PartialEq, Eq)]
 struct Rule {
     may_use: BTreeSet<String>,
+    /// Third-party crates that must not be dependencies, even indirectly.
+    must_not_link: BTreeSet<String>,
     /// Third-party crates that must not be direct dependencies.
     must_not_use: BTreeSet<String>,
 }
@@ -25,6 +28,8 @@ struct Member {
     name: String,
     ours: BTreeSet<String>,
     others: BTreeSet<String>,
+    /// Every crate that it links, with the direct dependency that brings it in.
+    linked: BTreeMap<String, String>,
     inherits_lints: bool,
 }
 
@@ -64,10 +69,20 @@ fn broken(name: &str, rule: &Rule, member: &Member) -> Vec<String> {
     for used in member.ours.difference(&rule.may_use) {
         findings.push(format!("{name} -> {used}: dependency is not allowed"));
     }
-    for used in member.others.intersection(&rule.must_not_use) {
+    for used in member
+        .others
+        .intersection(&(&rule.must_not_link | &rule.must_not_use))
+    {
         findings.push(format!(
             "{name} -> {used}: third-party dependency is banned"
         ));
+    }
+    for banned in rule.must_not_link.difference(&member.others) {
+        if let Some(direct) = member.linked.get(banned) {
+            findings.push(format!(
+                "{name} -> {direct} -> {banned}: indirect dependency is banned"
+            ));
+        }
     }
     findings
 }
@@ -83,11 +98,12 @@ fn parse(text: &str) -> anyhow::Result<BTreeMap<String, Rule>> {
 
 fn row(line: &str) -> anyhow::Result<(String, Rule)> {
     let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
-    let [name, may_use, must_not_use] = cells[..] else {
-        bail!("expected three cells: {line}");
+    let [name, may_use, must_not_link, must_not_use] = cells[..] else {
+        bail!("expected four cells: {line}");
     };
     let rule = Rule {
         may_use: words(may_use),
+        must_not_link: words(must_not_link),
         must_not_use: words(must_not_use),
     };
     Ok((name.to_owned(), rule))
@@ -110,12 +126,46 @@ fn members() -> anyhow::Result<Vec<Member>> {
         .collect();
     packages
         .iter()
-        .map(|package| member(package, &directories))
+        .map(|package| member(package, &directories, linked(&metadata, package)))
         .collect()
 }
 
-/// Collects normal, build and dev dependencies alike.
-fn member(package: &Package, directories: &BTreeMap<&str, &str>) -> anyhow::Result<Member> {
+/// Follows the normal dependencies, with the features that the whole workspace enables.
+fn linked(metadata: &Metadata, package: &Package) -> BTreeMap<String, String> {
+    let dependencies = |id: &PackageId| {
+        let all = metadata
+            .resolve
+            .as_ref()
+            .map_or(&[][..], |graph| &graph[id].deps);
+        let is_normal = |kind: &DepKindInfo| kind.kind == DependencyKind::Normal;
+        let normal = all
+            .iter()
+            .filter(move |edge| edge.dep_kinds.iter().any(is_normal));
+        normal.map(|edge| &edge.pkg)
+    };
+    let mut reached = BTreeMap::new();
+    for direct in dependencies(&package.id) {
+        let mut pending = vec![direct];
+        while let Some(id) = pending.pop() {
+            if let Entry::Vacant(entry) = reached.entry(id) {
+                entry.insert(direct);
+                pending.extend(dependencies(id));
+            }
+        }
+    }
+    let name = |id: &PackageId| metadata[id].name.to_string();
+    reached
+        .into_iter()
+        .map(|(id, direct)| (name(id), name(direct)))
+        .collect()
+}
+
+/// Collects the direct dependencies, whether they are normal, build or dev dependencies.
+fn member(
+    package: &Package,
+    directories: &BTreeMap<&str, &str>,
+    linked: BTreeMap<String, String>,
+) -> anyhow::Result<Member> {
     let (ours, others): (Vec<_>, Vec<_>) = package
         .dependencies
         .iter()
@@ -131,6 +181,7 @@ fn member(package: &Package, directories: &BTreeMap<&str, &str>) -> anyhow::Resu
             .map(|name| directories[name].to_owned())
             .collect(),
         others: others.into_iter().map(str::to_owned).collect(),
+        linked,
         inherits_lints: manifest.contains("[lints]\nworkspace = true"),
     })
 }
@@ -141,9 +192,9 @@ mod tests {
 
     const TABLE: &str = "\
         text <!-- layers:begin -->\n\
-        | crate | may use | must not use |\n|---|---|---|\n\
-        | raft | - | tokio, sqlx |\n\
-        | log | `raft` | - |\n\
+        | crate | may use | must not link | must not use |\n|---|---|---|---|\n\
+        | raft | - | tokio | sqlx |\n\
+        | log | `raft` | - | - |\n\
         <!-- layers:end -->";
 
     fn member(name: &str, ours: &[&str], others: &[&str]) -> Member {
@@ -151,6 +202,7 @@ mod tests {
             name: name.into(),
             ours: ours.iter().map(|name| (*name).into()).collect(),
             others: others.iter().map(|name| (*name).into()).collect(),
+            linked: BTreeMap::new(),
             inherits_lints: true,
         }
     }
@@ -191,6 +243,29 @@ mod tests {
         ] {
             assert!(findings.contains(expected), "{expected} not in {findings}");
         }
+    }
+
+    #[test]
+    fn indirect_dependency_is_reported_only_if_it_must_not_be_linked() {
+        let mut raft = member("raft", &[], &["client"]);
+        raft.linked = ["tokio", "sqlx"]
+            .map(|name| (name.into(), "client".into()))
+            .into();
+        let findings = compare(&parse(TABLE).unwrap(), &[raft, member("log", &[], &[])]);
+        assert_eq!(
+            findings,
+            ["raft -> client -> tokio: indirect dependency is banned"]
+        );
+    }
+
+    #[test]
+    fn linked_crates_include_those_of_dependencies() {
+        let members = members().unwrap();
+        let health = members
+            .iter()
+            .find(|member| member.name == "health")
+            .unwrap();
+        assert_eq!(health.linked["tokio"], "dmq-api");
     }
 
     #[test]

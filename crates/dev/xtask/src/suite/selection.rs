@@ -11,7 +11,7 @@ use crate::workspace::{LONG_PROFILE, TEST_PROFILE};
 pub(super) fn suite_of(package: &str, target: &str) -> Option<&'static str> {
     Some(match (package.trim_start_matches("dmq-"), target) {
         ("tests", _) => SUITES.iter().find(|suite| suite.name == target)?.name,
-        ("bench" | "checkers" | "harness" | "testenv" | "xtask", _) => "tools",
+        ("bench" | "checkers" | "golden" | "harness" | "testenv" | "xtask", _) => "tools",
         ("fuzz", _) => "fuzz",
         ("log", "all") => "log",
         ("operator-core", _) => "operator",
@@ -92,7 +92,11 @@ mod tests {
     fn ignored_tests_in_crates_name_the_suite_of_their_target() {
         for (path, text) in crate::workspace::texts(&["crates/*.rs"]).unwrap() {
             for line in text.lines().filter(|it| it.trim().starts_with("#[ignore")) {
-                let parts: Vec<_> = path.trim_end_matches(".rs").split('/').collect();
+                let parts: Vec<_> = path
+                    .trim_end_matches(".rs")
+                    .split('/')
+                    .filter(|part| *part != "dev")
+                    .collect();
                 let suite = suite_of(parts[1], parts[3]).filter(|_| parts[2] == "tests");
                 let end = format!(": cargo xtask test {}\"]", suite.expect(&path));
                 assert!(line.ends_with(&end), "{path}: {line}");

@@ -42,7 +42,7 @@ pub(super) enum BrokerState {
     /// Accepts client connections.
     Ready,
     /// Holds a human-readable description of how it exited.
-    ExitCause(String),
+    Exited(String),
 }
 
 /// The broker processes, indexed by broker ID. Dropping this kills them.
@@ -154,7 +154,7 @@ impl Broker {
             return;
         };
         if let Ok(Some(status)) = child.try_wait() {
-            self.state = BrokerState::ExitCause(describe(status));
+            self.state = BrokerState::Exited(describe(status));
             self.process = None;
         } else if self.state == BrokerState::Starting
             && TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))

@@ -20,7 +20,7 @@ pub(super) enum Process {
     Running {
         pid: u32,
     },
-    ExitCause {
+    Exited {
         /// A human-readable description of how it exited.
         how: String,
     },
@@ -35,7 +35,7 @@ pub(super) struct Processes {
 
 enum State {
     Running(Child),
-    ExitCause(String),
+    Exited(String),
 }
 
 impl Processes {
@@ -45,7 +45,7 @@ impl Processes {
         let nodes = layout
             .nodes
             .iter()
-            .map(|node| (node.clone(), State::ExitCause("not started".to_owned())))
+            .map(|node| (node.clone(), State::Exited("not started".to_owned())))
             .collect();
         Ok(Self {
             layout,
@@ -70,7 +70,7 @@ impl Processes {
             if let State::Running(child) = state
                 && let Ok(Some(status)) = child.try_wait()
             {
-                *state = State::ExitCause(describe(status));
+                *state = State::Exited(describe(status));
             }
         }
         self.nodes
@@ -84,7 +84,7 @@ impl Processes {
         let mut notes = Vec::new();
         for (node, state) in &mut self.nodes {
             let named = wanted.is_none_or(|wanted| wanted == node.id);
-            if named && matches!(state, State::ExitCause(_)) {
+            if named && matches!(state, State::Exited(_)) {
                 notes.push(match start(&self.binary, &self.layout, node) {
                     Ok(child) => {
                         *state = State::Running(child);
@@ -111,7 +111,7 @@ impl Processes {
                 Ok(()) => format!("sent SIGKILL to node {}", node.id),
                 Err(error) => format!("failed to kill node {}: {error}", node.id),
             },
-            Some((node, State::ExitCause(_))) => format!("node {} is already down", node.id),
+            Some((node, State::Exited(_))) => format!("node {} is already down", node.id),
             None if wanted.is_none() => "there is no controller right now".to_owned(),
             None => "no such node".to_owned(),
         };
@@ -143,7 +143,7 @@ impl State {
             Self::Running(child) => Process::Running {
                 pid: child.id().unwrap_or_default(),
             },
-            Self::ExitCause(how) => Process::ExitCause { how: how.clone() },
+            Self::Exited(how) => Process::Exited { how: how.clone() },
         }
     }
 }

@@ -46,7 +46,7 @@ impl StatusView {
             id: node.id,
             rest_port: node.rest_port,
             grpc_port: node.grpc_port,
-            process: Process::ExitCause {
+            process: Process::Exited {
                 how: "starting".to_owned(),
             },
             view: None,
@@ -90,7 +90,7 @@ impl StatusView {
     pub(super) fn observe_processes(&mut self, processes: &[Process]) {
         let mut deaths = Vec::new();
         for (row, process) in self.rows.iter_mut().zip(processes) {
-            if let (Process::Running { .. }, Process::ExitCause { how }) = (&row.process, process) {
+            if let (Process::Running { .. }, Process::Exited { how }) = (&row.process, process) {
                 deaths.push(format!(
                     "node {} {how}; type r {} to restart it",
                     row.id, row.id
@@ -115,7 +115,7 @@ impl StatusView {
             let note = match known {
                 BrokerState::Starting => continue,
                 BrokerState::Ready => format!("broker {id} is ready on localhost:{port}"),
-                BrokerState::ExitCause(how) => format!(
+                BrokerState::Exited(how) => format!(
                     "broker {id} {how}; its log is {}/{BROKER_PREFIX}{id}.log; type r to restart it",
                     self.data_dir
                 ),
@@ -185,7 +185,7 @@ impl StatusView {
             let state = match state {
                 BrokerState::Starting => "starting",
                 BrokerState::Ready => "ready",
-                BrokerState::ExitCause(_) => "DOWN",
+                BrokerState::Exited(_) => "DOWN",
             };
             format!("{id} on {port} {state}")
         };
@@ -274,7 +274,7 @@ impl Row {
             ..
         } = self;
         let (pid, state) = match &self.process {
-            Process::ExitCause { how } => ("-".to_owned(), how.clone()),
+            Process::Exited { how } => ("-".to_owned(), how.clone()),
             Process::Running { pid } => (pid.to_string(), self.state()),
         };
         let start = format!("  {id:<5}{pid:>8}  {rest_port:>5}  {grpc_port:>5}  {state:<14}");
@@ -436,7 +436,7 @@ mod tests {
                        localhost:19092 --topic orders --from-beginning";
         assert_eq!(status.suggestions()[4], consume);
         status.take_notes();
-        states[1] = BrokerState::ExitCause("killed (kill -9)".to_owned());
+        states[1] = BrokerState::Exited("killed (kill -9)".to_owned());
         status.observe_brokers(states);
         let notes = status.take_notes();
         assert!(
@@ -456,7 +456,7 @@ mod tests {
         status.observe_processes(&running());
         status.take_notes();
         let mut processes = running();
-        processes[2] = Process::ExitCause {
+        processes[2] = Process::Exited {
             how: "killed (kill -9)".into(),
         };
         status.observe_processes(&processes);

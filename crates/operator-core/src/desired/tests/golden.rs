@@ -16,65 +16,25 @@ fn documents(resources: &[OwnedResource]) -> String {
     })
 }
 
-/// Returns a simple diff that omits the common leading and trailing lines.
-fn difference(expected: &str, found: &str) -> String {
-    let (old, new): (Vec<&str>, Vec<&str>) = (expected.lines().collect(), found.lines().collect());
-    let same =
-        |pairs: &mut dyn Iterator<Item = (&&str, &&str)>| pairs.take_while(|(a, b)| a == b).count();
-    let head = same(&mut old.iter().zip(&new));
-    let rest = old.len().min(new.len()) - head;
-    let tail = same(&mut old.iter().rev().zip(new.iter().rev())).min(rest);
-    let lines = |sign: &str, lines: &[&str]| {
-        let mark = |text: String, line: &&str| text + sign + " " + line + "\n";
-        lines.iter().fold(String::new(), mark)
-    };
-    format!(
-        "line {}:\n{}{}",
-        head + 1,
-        lines("-", &old[head..old.len() - tail]),
-        lines("+", &new[head..new.len() - tail])
-    )
-}
-
-fn compare(case: &str, file: &str, found: &str) -> Option<String> {
-    let path = case_dir(case).join(file);
-    if std::env::var_os("UPDATE_GOLDENS").is_some() {
-        std::fs::write(&path, found).unwrap();
-        return None;
-    }
-    let expected = std::fs::read_to_string(&path).unwrap_or_default();
-    (expected != found).then(|| format!("{case}/{file}, {}", difference(&expected, found)))
-}
-
 #[test]
-fn owned_resources_match_the_golden_files() {
+fn owned_resources_are_up_to_date() {
     let settings = settings();
-    let differences: Vec<String> = CASES
-        .into_iter()
-        .flat_map(|case| {
-            let cluster = cluster(case);
-            let id = cluster_id(&cluster);
-            let mut desired = Desired::new(&cluster, &settings, &id);
-            if cluster.spec.kafka.is_some() {
-                desired = desired.with_protection(super::kafka::LISTENING);
-            }
-            let mut resources = desired.owned_resources();
-            resources.push(OwnedResource::of(
-                &desired.stateful_set(cluster.spec.replicas),
-            ));
-            let config = desired.config_map().data.unwrap_or_default();
-            [
-                compare(case, "resources.yaml", &documents(&resources)),
-                compare(case, "node.yaml", &config["node.yaml"]),
-            ]
-        })
-        .flatten()
-        .collect();
-    assert!(
-        differences.is_empty(),
-        "{}\nIf this change is intended, rerun with UPDATE_GOLDENS=1",
-        differences.join("\n")
-    );
+    for case in CASES {
+        let cluster = cluster(case);
+        let id = cluster_id(&cluster);
+        let mut desired = Desired::new(&cluster, &settings, &id);
+        if cluster.spec.kafka.is_some() {
+            desired = desired.with_protection(super::kafka::LISTENING);
+        }
+        let mut resources = desired.owned_resources();
+        resources.push(OwnedResource::of(
+            &desired.stateful_set(cluster.spec.replicas),
+        ));
+        let config = desired.config_map().data.unwrap_or_default();
+        let directory = std::path::absolute(case_dir(case)).unwrap();
+        dmq_golden::check_file(directory.join("resources.yaml"), &documents(&resources));
+        dmq_golden::check_file(directory.join("node.yaml"), &config["node.yaml"]);
+    }
 }
 
 /// Finds empty maps, empty lists and nulls. Server-side apply would take ownership of such fields

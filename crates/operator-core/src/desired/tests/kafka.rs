@@ -212,7 +212,7 @@ fn with_sizes(kafka: Value, keys: &str) -> DmqMetadataCluster {
 }
 
 #[test]
-fn sizes_add_only_variables_and_optional_secrets() {
+fn broker_connection_adds_only_variables_and_optional_secrets() {
     let keys = "listener=BROKER sasl-user=dmq sasl-password-file=login/password";
     let cluster = with_sizes(json!({}), keys);
     assert_eq!(invalid(&cluster, &settings()), [""; 0]);
@@ -276,7 +276,7 @@ fn automatic_connection_can_be_tuned_or_turned_off_without_a_listener() {
 }
 
 #[test]
-fn sizes_that_would_stop_a_node_or_have_no_effect_are_rejected() {
+fn broker_connection_that_would_stop_a_node_or_have_no_effect_is_rejected() {
     let (tls, plain) = (json!({}), json!({"tls": {"mode": "Disabled"}}));
     for (kafka, keys, part) in [
         (&tls, "ca-file=a/b", "listener] is not set"),

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde_json::json;
 
+use super::legacy::{OLDER_OPERATOR, RECHECK_INTERVAL};
 use super::*;
 use crate::fixture::{Api, failure};
 

@@ -40,7 +40,7 @@ pub(super) enum FillOutcome {
     /// The reader is ahead of this node, so the node has no progress to report.
     Ahead,
     /// The chunk contains the final event of the stream.
-    ExitCause,
+    Ended,
 }
 
 /// A reader's position in the change stream.
@@ -175,7 +175,7 @@ impl Cursor {
         match (log.next(self.next), self.until) {
             (Next::Compacted(after), _) if is_within(self.next) => {
                 self.end(compacted(self.next, after), chunk);
-                Some(FillOutcome::ExitCause)
+                Some(FillOutcome::Ended)
             }
             (Next::Entry(entry), _) if is_within(entry.index) => {
                 self.writing = Some(Writing {
@@ -193,7 +193,7 @@ impl Cursor {
             (_, until) => {
                 self.next = self.next.max(until.unwrap_or_default().next());
                 self.progress(controller, chunk);
-                Some(FillOutcome::ExitCause)
+                Some(FillOutcome::Ended)
             }
         }
     }

@@ -150,10 +150,10 @@ impl Reader {
         loop {
             let outcome = self.fill(&mut chunk).await;
             if !chunk.is_empty() {
-                return (chunk, outcome != FillOutcome::ExitCause);
+                return (chunk, outcome != FillOutcome::Ended);
             }
             let wake_at = match outcome {
-                FillOutcome::Full | FillOutcome::ExitCause => continue,
+                FillOutcome::Full | FillOutcome::Ended => continue,
                 FillOutcome::CaughtUp => self.progress_at,
                 FillOutcome::Ahead if Instant::now() < self.locate_at => self.locate_at,
                 FillOutcome::Ahead => {
@@ -184,13 +184,13 @@ impl Reader {
                 "this node is shutting down; resume the stream on another node",
             );
             self.cursor.end(problem, chunk);
-            return FillOutcome::ExitCause;
+            return FillOutcome::Ended;
         }
         if let Some(reason) = self.handle.status().out_of_service()
             && self.cursor.is_between_events()
         {
             self.cursor.end(Problem::new(Code::NotReady, reason), chunk);
-            return FillOutcome::ExitCause;
+            return FillOutcome::Ended;
         }
         let controller = self.handle.status().leader_node().map(|leader| leader.0);
         let outcome = self

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dmq_controller::health::Shortfall;
+use dmq_health::Shortfall;
 use dmq_metadata::throttle::Side;
 use dmq_metadata::{BrokerId, Image, Partition};
 

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dmq_controller::health::{DeniedRights, NAMED_TOPICS_MAX};
+use dmq_health::{DeniedRights, NAMED_TOPICS_MAX};
 use dmq_kafka::auth::ANY_RESOURCE;
 use dmq_metadata::kafka::{Acl, AclOperation, PatternType, ResourceType};
 use dmq_metadata::{BrokerId, Image, PartitionId, PartitionKey, TopicId};

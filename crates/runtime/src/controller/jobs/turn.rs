@@ -1,6 +1,5 @@
 //! Exclusive use of the scheduler, and the writes that it covers.
 
-use dmq_api::rest::jobs::MoveEvent;
 use dmq_controller::LocalState;
 use dmq_controller::jobs::{
     Notice, Purpose, Scheduler, WriteError, Writes, barrier, effect, rejected,
@@ -16,8 +15,6 @@ use crate::brokers::blocking;
 use crate::controller::Moment;
 use crate::handle::{CommandRequest, Handle, HandleError};
 use crate::ids::now;
-
-const EVENTS_MAX: usize = 100;
 
 #[derive(Default)]
 pub(super) struct TermScheduler {
@@ -121,13 +118,13 @@ impl<'a> Turn<'a> {
 
     fn publish(&mut self) {
         let notices = self.scheduler().take_notices();
-        let events: Vec<MoveEvent> = notices.into_iter().filter_map(log).collect();
+        let events: Vec<_> = notices.into_iter().filter_map(log).collect();
         self.runner.published.send_modify(|published| {
             published.term = self.state.term;
             published.board.clone_from(self.state.scheduler.board());
-            published.events.extend(events);
-            let excess = published.events.len().saturating_sub(EVENTS_MAX);
-            published.events.drain(..excess);
+            for (job, message) in events {
+                published.events.record(job, message);
+            }
         });
     }
 }
@@ -159,33 +156,25 @@ pub(super) async fn propose(
     Ok(write.id.index)
 }
 
-/// Logs a notice, and returns it as an event if users should see it.
-fn log(notice: Notice) -> Option<MoveEvent> {
-    match notice {
+/// Logs a notice, and returns its job and message if users should see it.
+fn log(notice: Notice) -> Option<(Option<JobId>, String)> {
+    let (job, message) = match notice {
         Notice::Finished(job, state) => {
             tracing::info!(
                 job = job.0,
                 state = state.as_str(),
                 "a move job has finished"
             );
-            None
+            return None;
         }
         Notice::Retrying(job, error) => {
             let job = job.map(|id| id.0);
             tracing::warn!(job, %error, "failed to advance or clean up replica moves; retrying");
-            None
+            return None;
         }
-        Notice::Failed(job, message) => Some(event(Some(job), message)),
-        Notice::Reverted(job, message) => Some(event(job, message)),
-    }
-}
-
-fn event(job: Option<JobId>, message: String) -> MoveEvent {
-    let job = job.map(|id| id.0);
-    tracing::warn!(job, "{}", message.replace('\n', " "));
-    let mut event = MoveEvent::default();
-    event.timestamp = now().0;
-    event.job_id = job;
-    event.message = message;
-    event
+        Notice::Failed(job, message) => (Some(job), message),
+        Notice::Reverted(job, message) => (job, message),
+    };
+    tracing::warn!(job = job.map(|id| id.0), "{}", message.replace('\n', " "));
+    Some((job, message))
 }

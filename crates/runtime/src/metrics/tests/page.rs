@@ -6,23 +6,9 @@ use std::fmt::Write as _;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 
-const PAGE: &str = "../../docs/reference/metrics.md";
-
-/// Checks the table between the markers of `component`, which is `node` or `operator`. With
-/// `DMQ_WRITE=1`, regenerates it instead.
+/// Checks the table of `component`, which is `node` or `operator`.
 pub(super) fn check(component: &str, registry: &Registry) {
-    let begin = format!("<!-- {component}:begin -->\n");
-    let end = format!("<!-- {component}:end -->");
-    let expected = table(registry);
-    let text = std::fs::read_to_string(PAGE).unwrap();
-    let (before, rest) = text.split_once(begin.as_str()).unwrap();
-    let (found, after) = rest.split_once(end.as_str()).unwrap();
-    if std::env::var_os("DMQ_WRITE").is_some() {
-        std::fs::write(PAGE, format!("{before}{begin}{expected}{end}{after}")).unwrap();
-        return;
-    }
-    let command = format!("DMQ_WRITE=1 cargo test -p dmq-{component} manual_lists_every_metric");
-    assert!(found == expected, "{PAGE} is out of date; run {command}");
+    dmq_golden::check_section("docs/reference/metrics.md", component, &table(registry));
 }
 
 fn table(registry: &Registry) -> String {

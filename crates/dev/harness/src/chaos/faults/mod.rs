@@ -133,24 +133,11 @@ mod tests {
 
     use super::*;
 
-    const PAGE: &str = "../../../docs/development/suites.md";
-    const BEGIN: &str = "<!-- faults:begin -->\n";
-    const END: &str = "<!-- faults:end -->";
-
-    /// With `DMQ_WRITE=1`, regenerates the table instead of checking it.
     #[test]
-    fn documentation_lists_every_fault() {
-        let text = std::fs::read_to_string(PAGE).unwrap();
-        let (before, rest) = text.split_once(BEGIN).unwrap();
-        let (table, after) = rest.split_once(END).unwrap();
+    fn table_of_faults_is_up_to_date() {
         let rows = FaultName::value_variants().iter().copied().map(row);
-        let expected = "| Fault | Effect |\n|---|---|\n".to_owned() + &rows.collect::<String>();
-        if std::env::var_os("DMQ_WRITE").is_some() {
-            std::fs::write(PAGE, [before, BEGIN, &expected, END, after].concat()).unwrap();
-            return;
-        }
-        let command = "DMQ_WRITE=1 cargo test -p dmq-harness documentation_lists_every_fault";
-        assert!(table == expected, "{PAGE} is out of date; run `{command}`");
+        let table = "| Fault | Effect |\n|---|---|\n".to_owned() + &rows.collect::<String>();
+        dmq_golden::check_section("docs/development/suites.md", "faults", &table);
     }
 
     fn row(fault: FaultName) -> String {

@@ -17,9 +17,8 @@ use crate::context::metrics::Metrics;
 use crate::key::Key;
 use crate::observed::{Bundle, Certificate, PortSecrets, Security, Source};
 
-/// Set `DMQ_WRITE=1` to regenerate the table instead of checking it.
 #[test]
-fn manual_lists_every_metric() {
+fn table_of_metrics_is_up_to_date() {
     // Every metric needs a sample, which is what reveals its labels.
     let metrics = Metrics::default();
     metrics.record_reconcile(Duration::ZERO, Some("conflict"));

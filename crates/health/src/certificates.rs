@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
+use dmq_controller::handshakes::{Certificates, HandshakeFailure, Validity};
 use dmq_metadata::{BrokerId, Image, WallTime};
 use jiff::Timestamp;
 
-use super::wording::{Wording, named};
-use crate::handshakes::{Certificates, HandshakeFailure, Validity};
+use crate::wording::{Wording, named};
 
 /// The most findings of each kind.
 const FINDINGS_MAX: usize = 10;
@@ -18,7 +18,7 @@ const FRACTION: u64 = 5;
 const NOTICE_SECONDS_MAX: u64 = 14 * 86_400;
 const RENEW: &str = "renew the certificate and restart the broker, which loads it only at startup";
 
-pub(super) fn assess(health: &mut BrokerHealth, image: &Image, seen: &Certificates, now: WallTime) {
+pub(crate) fn assess(health: &mut BrokerHealth, image: &Image, seen: &Certificates, now: WallTime) {
     // Otherwise the client is not a broker, and any stray client could cause a warning.
     if is_broker_missing(health) {
         let failures = seen.failures.iter().take(FINDINGS_MAX);
@@ -119,7 +119,7 @@ mod tests {
     const EXPIRY: u64 = 1_799_020_800;
 
     fn verdict(cluster: &Cluster, seen: &Certificates, now: u64) -> BrokerHealth {
-        let mut health = crate::health::count(&cluster.image, StateCounts::default());
+        let mut health = crate::count(&cluster.image, StateCounts::default());
         let now = WallTime(i64::try_from(now * 1_000).unwrap());
         assess(&mut health, &cluster.image, seen, now);
         health

@@ -8,7 +8,7 @@ use dmq_metadata::BrokerId;
 const NAMED_BROKERS_MAX: usize = 10;
 
 /// Extends the message of a finding, which starts with its summary.
-pub(super) trait Wording: Sized {
+pub(crate) trait Wording: Sized {
     fn with_detail_after(self, separator: &str, detail: &str) -> Self;
 
     fn with_advice_after(self, separator: &str, advice: &str) -> Self;
@@ -35,7 +35,7 @@ impl Wording for BrokerProblem {
     }
 }
 
-pub(super) fn named(brokers: &BTreeSet<BrokerId>) -> String {
+pub(crate) fn named(brokers: &BTreeSet<BrokerId>) -> String {
     let ids = brokers.iter().take(NAMED_BROKERS_MAX);
     let ids = ids.map(ToString::to_string).collect::<Vec<_>>().join(", ");
     match brokers.len() {

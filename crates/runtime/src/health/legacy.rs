@@ -1,19 +1,25 @@
 //! The response to `GET /quorum/health/events`, which predates the event history. It has what this
 //! node has seen since it started, at any feature level.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use dmq_api::rest::health::{
     DirectoryEvent, ExplainedEvent, ExplainedEvents, HealthEvent, HealthEventKind as Kind,
-    QuarantineEvent, QuorumHealth,
+    QuarantineEvent,
 };
+use dmq_api::rest::jobs::MoveEvent;
 use dmq_metadata::events::{Action, EventKind, EventSubject};
+use dmq_metadata::moves::JobId;
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{Principal, Scope};
-use dmq_settings::quorum::MemberState;
+
+use super::lost_members::MemberChange;
+use super::stage_name;
+use crate::ids::now;
 
 /// Number of events retained, which covers a rolling restart of 300 brokers. They take 48 KiB.
 const HISTORY_MAX: usize = 1_024;
+const MOVES_MAX: usize = 100;
 
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
@@ -21,34 +27,14 @@ pub(super) struct Recorder {
     /// Separate, because released clients reject an unknown kind of event.
     directories: VecDeque<DirectoryEvent>,
     quarantines: VecDeque<QuarantineEvent>,
-    /// The members that were down in the last verdict.
-    down: BTreeSet<u32>,
-    /// The members whose last event is `MemberLost`.
-    pub(super) lost: BTreeSet<u32>,
 }
 
 impl Recorder {
-    /// Records lost and returning members. A member is lost once it is down in two successive
-    /// verdicts, because a new controller has briefly heard from no member at all.
-    pub(super) fn observe_members(&mut self, verdict: &QuorumHealth, now: i64) {
-        if !verdict.from_controller {
-            self.down.clear();
-            return;
+    pub(super) fn observe_member(&mut self, change: MemberChange, time: i64) {
+        match change {
+            MemberChange::Lost(id) => self.record(Kind::MemberLost, id, time, None),
+            MemberChange::Returned(id) => self.record(Kind::MemberReturned, id, time, None),
         }
-        let members = || verdict.members.iter();
-        let down = members().filter(|member| member.state == MemberState::Down.name());
-        let down: BTreeSet<u32> = down.map(|member| member.id).collect();
-        self.lost.retain(|id| members().any(|it| it.id == *id));
-        for id in members().map(|member| member.id) {
-            if !down.contains(&id) {
-                if self.lost.remove(&id) {
-                    self.record(Kind::MemberReturned, id, now, None);
-                }
-            } else if self.down.contains(&id) && self.lost.insert(id) {
-                self.record(Kind::MemberLost, id, now, None);
-            }
-        }
-        self.down = down;
     }
 
     /// Records an action if it concerns the health of a broker.
@@ -112,19 +98,33 @@ impl Recorder {
     }
 }
 
+/// The latest reverts and failures of moves.
+#[derive(Debug, Default)]
+pub(crate) struct MoveEvents(VecDeque<MoveEvent>);
+
+impl MoveEvents {
+    pub(crate) fn record(&mut self, job: Option<JobId>, message: String) {
+        let mut event = MoveEvent::default();
+        event.timestamp = now().0;
+        event.job_id = job.map(|id| id.0);
+        event.message = message;
+        if self.0.len() == MOVES_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(event);
+    }
+
+    /// Returns them oldest first.
+    pub(crate) fn to_vec(&self) -> Vec<MoveEvent> {
+        self.0.iter().cloned().collect()
+    }
+}
+
 fn push<T>(history: &mut VecDeque<T>, event: T) {
     if history.len() == HISTORY_MAX {
         history.pop_front();
     }
     history.push_back(event);
-}
-
-pub(crate) fn stage_name(stage: Option<Stage>) -> &'static str {
-    match stage {
-        Some(Stage::Quarantined) => "QUARANTINED",
-        Some(Stage::Probation) => "PROBATION",
-        None => "RELEASED",
-    }
 }
 
 fn describe(broker: u32, stage: Option<Stage>, action: &Action) -> String {
@@ -149,15 +149,11 @@ fn describe(broker: u32, stage: Option<Stage>, action: &Action) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use dmq_metadata::events::Evidence;
     use dmq_metadata::fixtures::{Cluster, cordon, register};
     use dmq_metadata::{BrokerId, Command};
 
     use super::*;
-    use crate::health::assessment::assess;
-    use crate::health::assessment::tests::controller;
 
     fn recorded(recorder: &Recorder) -> Vec<(Kind, u32)> {
         recorder
@@ -165,31 +161,6 @@ mod tests {
             .iter()
             .map(|it| (it.event.kind, it.event.id))
             .collect()
-    }
-
-    #[test]
-    fn member_is_lost_once_after_two_verdicts_and_then_returns() {
-        let (lost, returned) = ((Kind::MemberLost, 3), (Kind::MemberReturned, 3));
-        for (states, expected) in [
-            ("Up Down Up Down Behind", vec![]),
-            ("Down Unknown Down", vec![]),
-            ("Down Down Down Unknown Down Down", vec![lost]),
-            (
-                "Up Down Down Behind Up Down Down",
-                vec![lost, returned, lost],
-            ),
-            ("Down Down Removed Up", vec![lost]),
-        ] {
-            let mut recorder = Recorder::default();
-            for state in states.split(' ') {
-                let mut verdict = assess(&controller(3), &BTreeMap::new()).verdict;
-                verdict.from_controller = state != "Unknown";
-                state.clone_into(&mut verdict.members[2].state);
-                verdict.members.retain(|member| member.state != "Removed");
-                recorder.observe_members(&verdict, 0);
-            }
-            assert_eq!(recorded(&recorder), expected, "{states}");
-        }
     }
 
     #[test]

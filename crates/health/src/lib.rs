@@ -16,6 +16,8 @@ mod wording;
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::jobs::Job;
+use dmq_controller::handshakes::Certificates;
+use dmq_controller::stalls;
 use dmq_metadata::reassignment::awaited_brokers;
 use dmq_metadata::{Image, StateCounts, WallTime};
 use dmq_rebalance::sizes::Snapshot;
@@ -30,8 +32,6 @@ pub use self::lowerings::warnings as lowering_warnings;
 use self::quorum::QuorumAssessment;
 pub use self::unfinished::Shortfall;
 use self::wording::Wording;
-use crate::handshakes::Certificates;
-use crate::stalls;
 
 /// What the verdict on the brokers is based on.
 pub struct HealthObservations<'a> {

@@ -9,7 +9,7 @@ use dmq_metadata::{MemberId, NodeId};
 use dmq_replica::{HeldBroker, Status};
 use dmq_settings::quorum::{DISK_PERCENT_MAX, MemberState, failures_tolerated, majority};
 
-use super::wording::{Wording, named};
+use crate::wording::{Wording, named};
 
 /// What a node knows about a member, beyond its own status.
 #[derive(Clone, Debug)]
@@ -66,7 +66,7 @@ impl QuorumAssessment {
     }
 
     /// Returns the problems that the quorum adds to the verdict on the cluster.
-    pub(super) fn cluster_problems(&self, status: &Status) -> Vec<BrokerProblem> {
+    pub(crate) fn cluster_problems(&self, status: &Status) -> Vec<BrokerProblem> {
         if status.configuration.0.0 == 0 {
             return vec![finding("this node is not part of a quorum yet")];
         }
@@ -174,7 +174,7 @@ fn describe(
         members: members.iter().map(member).collect(),
     };
     let warnings = members.iter().flat_map(warnings);
-    let warnings = warnings.chain(super::tokens::of_members(members)).collect();
+    let warnings = warnings.chain(crate::tokens::of_members(members)).collect();
     QuorumAssessment {
         verdict,
         findings,

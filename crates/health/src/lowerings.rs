@@ -4,7 +4,7 @@ use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::broker_health::FindingKind::MinIsr;
 use dmq_metadata::{Image, PartitionState, min_isr};
 
-use super::wording::Wording;
+use crate::wording::Wording;
 
 /// Describes each lowering.
 pub fn warnings(image: &Image) -> Vec<String> {
@@ -21,7 +21,7 @@ pub fn warnings(image: &Image) -> Vec<String> {
 }
 
 /// Adds the lowerings, and the partitions that accept writes only because of one.
-pub(super) fn report(image: &Image, health: &mut BrokerHealth) {
+pub(crate) fn report(image: &Image, health: &mut BrokerHealth) {
     for message in warnings(image) {
         let warning = MinIsr.finding(message, "reassignments list");
         health.warnings.push(warning);

@@ -6,9 +6,9 @@ use dmq_api::rest::broker_health::{BrokerProblem, FindingKind};
 use dmq_metadata::kafka::{FEATURES, METADATA_VERSION};
 use dmq_metadata::{BrokerId, Image};
 
-use super::wording::{Wording, named};
+use crate::wording::{Wording, named};
 
-pub(super) fn note(image: &Image) -> Option<BrokerProblem> {
+pub(crate) fn note(image: &Image) -> Option<BrokerProblem> {
     let ours = FEATURES.iter().find(|it| it.name == METADATA_VERSION)?.max;
     let newer = image.brokers().filter_map(|broker| {
         let mut features = broker.kafka.as_ref()?.features.iter();

@@ -7,12 +7,12 @@ use dmq_metadata::quarantine::MissedIsrs;
 use dmq_metadata::throttle::{LISTS, Limits};
 use dmq_metadata::{BrokerId, Image, PartitionKey};
 
-use super::wording::{Wording, named};
+use crate::wording::{Wording, named};
 
 /// The most throttled topics that the verdict names.
 const NAMED_MAX: usize = 10;
 
-pub(super) fn assess(health: &mut BrokerHealth, image: &Image) {
+pub(crate) fn assess(health: &mut BrokerHealth, image: &Image) {
     if health.under_replicated_partitions == 0 || !image.serves_kafka() {
         return;
     }

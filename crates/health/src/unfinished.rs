@@ -9,7 +9,7 @@ use dmq_api::rest::sizes::ByteSize;
 use dmq_metadata::throttle::{self, Side};
 use dmq_metadata::{BrokerId, Image, PartitionKey};
 
-use super::wording::Wording;
+use crate::wording::Wording;
 
 /// A finished job cannot be dismissed, so its failure expires.
 const FAILURE_REPORTED_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -55,7 +55,7 @@ impl Shortfall {
         row
     }
 
-    pub(super) fn finding(&self, image: &Image) -> BrokerProblem {
+    pub(crate) fn finding(&self, image: &Image) -> BrokerProblem {
         let wait = self.describe(image);
         let mut finding = Moves.finding(wait.message, "reassignments list");
         finding.advice = wait.remedy;
@@ -64,7 +64,7 @@ impl Shortfall {
 }
 
 /// Reports the jobs that need an administrator. `jobs` has the newest first.
-pub(super) fn warnings(jobs: &[Job], now_ms: u64) -> Vec<BrokerProblem> {
+pub(crate) fn warnings(jobs: &[Job], now_ms: u64) -> Vec<BrokerProblem> {
     let current = |(at, job): (usize, &Job)| {
         let is_retried = || (jobs.iter().take(at)).any(|it| it.description == job.description);
         let is_over = job.finished_at_ms.is_some_and(|ended| {
@@ -109,7 +109,7 @@ fn warning(job: &Job) -> Option<BrokerProblem> {
 }
 
 /// Describes unfinished work, with the command that continues or clears it.
-pub(super) fn notes(mut jobs: Vec<Job>, image: &Image) -> Vec<BrokerProblem> {
+pub(crate) fn notes(mut jobs: Vec<Job>, image: &Image) -> Vec<BrokerProblem> {
     jobs.retain(|job| !job.state.is_finished());
     let mut notes: Vec<_> = jobs.iter().map(of_job).collect();
     for id in image.cordoned_brokers() {

@@ -6,8 +6,8 @@ use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Image};
 use dmq_settings::table::KAFKA_TOKENS_SECRET_KEY_FILE as KEY_FILE;
 
-use super::quorum::MemberObservation;
-use super::wording::{Wording, named};
+use crate::quorum::MemberObservation;
+use crate::wording::{Wording, named};
 
 /// How a broker's key is known to differ from the controller's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ impl BrokerKeys {
 }
 
 /// `brokers` is `None` if this node has no key.
-pub(super) fn assess(health: &mut BrokerHealth, image: &Image, brokers: Option<&BrokerKeys>) {
+pub(crate) fn assess(health: &mut BrokerHealth, image: &Image, brokers: Option<&BrokerKeys>) {
     let Some(brokers) = brokers else {
         if image.delegation_tokens().next().is_some() {
             let advice = format!("set {KEY_FILE} on every node, with the brokers' key");
@@ -73,7 +73,7 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, brokers: Option<&
 }
 
 /// Compares the members that have reported recently.
-pub(super) fn of_members(members: &[MemberObservation<'_>]) -> Option<BrokerProblem> {
+pub(crate) fn of_members(members: &[MemberObservation<'_>]) -> Option<BrokerProblem> {
     let mut by_key = BTreeMap::<Option<u32>, Vec<String>>::new();
     for member in members.iter().filter(|member| member.details.is_some()) {
         let ids = by_key.entry(member.token_key).or_default();

@@ -1,7 +1,7 @@
 //! The `kafka.brokers.*` keys of `spec.config`, where the value of a file is `SECRET/KEY`.
 
 use dmq_crd::DmqMetadataCluster;
-use dmq_settings::sizes::{self, Conflict, ListenerTls};
+use dmq_settings::broker_connection::{self, Conflict, ListenerTls};
 use dmq_settings::{Setting, table};
 use k8s_openapi::api::core::v1::{
     KeyToPath, ProjectedVolumeSource, SecretProjection, Volume, VolumeMount, VolumeProjection,
@@ -10,6 +10,7 @@ use k8s_openapi::api::core::v1::{
 use super::format::{is_domain, is_label_value};
 use super::volumes::{SECRET_MODE, mount_read_only};
 
+/// It keeps its former name, because a change would restart the pods.
 const VOLUME: &str = "kafka-sizes";
 const DIR: &str = "/etc/dmq-kafka-sizes";
 
@@ -26,7 +27,8 @@ pub(super) fn settings(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Se
     })
 }
 
-/// Returns the volume with the files. They are optional, because a node must start without sizes.
+/// Returns the volume with the files. They are optional, because a node must start without
+/// this connection.
 pub(super) fn volume(cluster: &DmqMetadataCluster) -> Option<(Volume, VolumeMount)> {
     let source = |(setting, value): (Setting, &str)| {
         let (name, key) = secret_key(value).filter(|_| is_file(setting))?;
@@ -76,14 +78,18 @@ fn conflicts(cluster: &DmqMetadataCluster) -> Vec<(Setting, String)> {
         return given(cluster).map(rule).collect();
     };
     let mut found = Vec::new();
-    if value(&listener).is_none() && sizes::SECURITY.iter().all(|it| value(it).is_none()) {
+    if value(&listener).is_none()
+        && broker_connection::SECURITY
+            .iter()
+            .all(|it| value(it).is_none())
+    {
         return found;
     }
     if !value(&listener).is_some_and(|name| !name.is_empty() && is_label_value(name)) {
         let rule = "the name of one of the brokers' listeners, such as PLAINTEXT or BROKER";
         found.push((listener, rule.to_owned()));
     }
-    for file in sizes::FILES {
+    for file in broker_connection::FILES {
         if value(&file).is_some_and(|text| secret_key(text).is_none()) {
             let rule = "the name of a Secret and one of its keys, such as kafka-tls/ca.crt";
             found.push((file, rule.to_owned()));
@@ -95,7 +101,7 @@ fn conflicts(cluster: &DmqMetadataCluster) -> Vec<(Setting, String)> {
         ListenerTls::Disabled
     };
     let protocol = table::KAFKA_BROKERS_SECURITY_PROTOCOL;
-    match sizes::protocol(value(&protocol), |it| value(it).is_some(), own) {
+    match broker_connection::protocol(value(&protocol), |it| value(it).is_some(), own) {
         Ok(_) => {}
         Err(Conflict::Protocol(rule)) => found.push((protocol, rule)),
         Err(Conflict::Missing(setting, rule)) => found.push((setting, rule.to_owned())),
@@ -105,7 +111,7 @@ fn conflicts(cluster: &DmqMetadataCluster) -> Vec<(Setting, String)> {
 
 /// Returns all settings that the keys may name.
 pub(super) fn all() -> impl Iterator<Item = &'static Setting> {
-    (table::SETTINGS.iter()).filter(|it| it.path.starts_with(sizes::PREFIX))
+    (table::SETTINGS.iter()).filter(|it| it.path.starts_with(broker_connection::PREFIX))
 }
 
 fn given(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Setting, &str)> {
@@ -126,11 +132,13 @@ fn as_written(cluster: &DmqMetadataCluster, setting: Setting) -> Setting {
 }
 
 fn is_file(setting: Setting) -> bool {
-    sizes::FILES.iter().any(|file| file.path == setting.path)
+    broker_connection::FILES
+        .iter()
+        .any(|file| file.path == setting.path)
 }
 
 fn file_name(setting: Setting) -> &'static str {
-    setting.path.trim_start_matches(sizes::PREFIX)
+    setting.path.trim_start_matches(broker_connection::PREFIX)
 }
 
 /// Parses `SECRET/KEY`.

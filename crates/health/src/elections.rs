@@ -9,8 +9,8 @@ use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::longest_log::{self, candidates};
 use dmq_metadata::{BrokerId, FeatureLevel, Image, TopicName};
 
-use super::HealthObservations;
-use super::wording::{Wording, named};
+use crate::HealthObservations;
+use crate::wording::{Wording, named};
 
 const PREVIEW: &str = "partitions elect --unclean --all --dry-run";
 const HELP: &str = "partitions elect --help";
@@ -75,7 +75,7 @@ pub fn why_logs_are_not_compared(
 }
 
 /// Adds the choice that waiting partitions pose, what prevents a comparison, and recent elections.
-pub(super) fn assess(health: &mut BrokerHealth, seen: &HealthObservations<'_>) {
+pub(crate) fn assess(health: &mut BrokerHealth, seen: &HealthObservations<'_>) {
     let image = seen.image;
     if !image.serves_kafka() {
         return;

@@ -8,7 +8,7 @@ use dmq_metadata::{BrokerId, DirectoryId, Image};
 use dmq_rebalance::sizes::{Directory, Snapshot};
 use dmq_settings::quorum::{DISK_PERCENT_MAX, disk_percent_used};
 
-use super::wording::Wording;
+use crate::wording::Wording;
 
 /// The most directories that the problems name, and likewise the warnings.
 const NAMED_MAX: usize = 10;
@@ -80,7 +80,7 @@ fn merge(
 }
 
 /// Adds the directories to a verdict. Their problems are causes, so they go first.
-pub(super) fn assess(health: &mut BrokerHealth, image: &Image, sizes: Option<&Snapshot>) {
+pub(crate) fn assess(health: &mut BrokerHealth, image: &Image, sizes: Option<&Snapshot>) {
     let is_degraded = health.under_replicated_partitions > 0;
     health.log_directories = list(image, sizes.unwrap_or(&Snapshot::default()), is_degraded);
     let (mut problems, mut warnings) = (Vec::new(), Vec::new());

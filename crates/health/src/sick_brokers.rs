@@ -6,16 +6,16 @@
 
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_api::rest::quarantine::{BrokerQuarantine, QuarantineStage};
+use dmq_controller::stalls::{Finding, Obstacle, Symptom};
 use dmq_metadata::quarantine::{self, Origin, Quarantine, Stage};
 use dmq_metadata::{BrokerId, Image};
 
-use super::wording::Wording;
-use crate::stalls::{Evidence, Finding, Obstacle};
+use crate::wording::Wording;
 
 const INSPECT: &str = "check its disks, network and GC pauses";
 
 /// Adds the quarantines and the detector's findings, ahead of the problems that they cause.
-pub(super) fn assess(health: &mut BrokerHealth, image: &Image, findings: &[Finding]) {
+pub(crate) fn assess(health: &mut BrokerHealth, image: &Image, findings: &[Finding]) {
     health.quarantines = image.quarantines().map(|(id, it)| row(id, it)).collect();
     let stored = image
         .quarantines()
@@ -107,10 +107,10 @@ fn of_quarantine(image: &Image, id: BrokerId, stored: &Quarantine) -> BrokerProb
 
 fn of_suspect(finding: &Finding) -> BrokerProblem {
     let id = finding.broker;
-    let evidence = &finding.evidence;
+    let symptom = &finding.symptom;
     let details = format!("brokers get {id}");
-    if matches!(evidence, Evidence::Slow { .. }) {
-        let summary = format!("broker {id} is slow ({evidence})");
+    if matches!(symptom, Symptom::Slow { .. }) {
+        let summary = format!("broker {id} is slow ({symptom})");
         return FindingKind::BrokerSlow
             .finding(summary, details)
             .with_advice(INSPECT);
@@ -143,7 +143,7 @@ fn of_suspect(finding: &Finding) -> BrokerProblem {
         finding.obstacle,
         Some(Obstacle::StillReplicating | Obstacle::Starting | Obstacle::ControllerUnsure)
     );
-    let summary = format!("broker {id} appears to be sick ({evidence})");
+    let summary = format!("broker {id} appears to be sick ({symptom})");
     FindingKind::BrokerSuspected
         .finding(summary, command)
         .with_detail(&status)
