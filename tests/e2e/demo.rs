@@ -68,7 +68,7 @@ impl Demo {
     fn run_and_check(&mut self) -> anyhow::Result<()> {
         self.output = self.shell(&self.command)?;
         compare_with_readme(&self.output)?;
-        assert!(get(&["dmqmc", "meta-postgres", "-n", "default"]).is_err());
+        assert!(get(&["dmqmc", "meta", "-n", "default"]).is_err());
         let status = self.shell(self.printed("To use")[2])?;
         assert!(status.contains("Controller:"), "{status}");
         assert!(!status.contains("resources.requests"), "{status}");
@@ -135,12 +135,13 @@ fn table(text: &str) -> Vec<Vec<&str>> {
 fn compare_with_readme(output: &str) -> anyhow::Result<()> {
     let blocks = page_blocks("README.md")?;
     let block = |tag: &str| blocks.iter().find(|it| it.0 == tag).unwrap().1.as_str();
-    let example = std::fs::read_to_string(checkout().join("manifests/examples/minimal.yaml"))?;
+    let example =
+        std::fs::read_to_string(checkout().join("crates/dev/testenv/src/cluster/demo.yaml"))?;
     assert!(example.trim_end().ends_with(block("demo:resource")));
     let (real, shown) = (table(output), table(block("demo:output")));
     assert_eq!(real[0], shown[0]);
     assert_eq!(real[1][..3], shown[1][..3]);
-    assert!(real[1][3].starts_with("meta-postgres-"), "{real:?}");
+    assert!(real[1][3].starts_with("meta-"), "{real:?}");
     assert!(real[1][4].parse::<u64>()? > 0, "{real:?}");
     Ok(())
 }

@@ -6,6 +6,7 @@ use std::process::Command;
 use anyhow::{Context as _, bail};
 use dmq_harness::checkout;
 use dmq_harness::kube::{Operator, kubectl, until};
+use dmq_harness::local::page_blocks;
 
 /// Returns the lines of the code block with this tag.
 fn lines(mark: &str) -> anyhow::Result<Vec<String>> {
@@ -26,6 +27,17 @@ fn lines(mark: &str) -> anyhow::Result<Vec<String>> {
 /// succeed.
 fn run_block(mark: &str) -> anyhow::Result<Vec<String>> {
     lines(mark)?.iter().map(|line| run_line(line)).collect()
+}
+
+/// Runs the README's commands, with its resource saved as `meta.yaml`.
+fn install() -> anyhow::Result<Vec<String>> {
+    let blocks = page_blocks("README.md")?;
+    let resource = blocks.iter().find(|(tag, _)| tag == "demo:resource");
+    let file = tempfile::NamedTempFile::new()?;
+    std::fs::write(&file, &resource.context("the README has no resource")?.1)?;
+    let path = file.path().to_string_lossy();
+    let run = |line: &String| run_line(&line.replace("meta.yaml", &path));
+    lines("tour:install")?.iter().map(run).collect()
 }
 
 pub(crate) fn run_line(line: &str) -> anyhow::Result<String> {
@@ -57,9 +69,9 @@ fn every_block_of_the_guides_is_listed() -> anyhow::Result<()> {
 fn kubernetes_tour_commands_succeed() -> anyhow::Result<()> {
     // The tour starts with an install, so remove anything that other tests left behind.
     Operator::install()?.uninstall()?;
-    let output = run_block("tour:install")?;
+    let output = install()?;
     assert!(
-        output[3].contains("meta-sqlite") && output[3].contains("Running"),
+        output[3].contains("\nmeta ") && output[3].contains("Running"),
         "{}",
         output[3]
     );
@@ -79,7 +91,7 @@ fn kubernetes_tour_commands_succeed() -> anyhow::Result<()> {
         "{}",
         output[2]
     );
-    assert!(output[3].contains("meta-sqlite-"), "{}", output[3]);
+    assert!(output[3].contains("became leader"), "{}", output[3]);
     run_block("tour:roll")?;
     // The Event is emitted after the status update.
     let describe = &lines("tour:roll")?[2];
@@ -93,7 +105,7 @@ fn kubernetes_tour_commands_succeed() -> anyhow::Result<()> {
         let kinds = "sts,pods,svc,cm,secret,pvc";
         let mut left = String::new();
         for label in ["app.kubernetes.io/instance", "dmq.io/cluster"] {
-            let selector = format!("{label}=meta-sqlite");
+            let selector = format!("{label}=meta");
             left += &kubectl(&["get", kinds, "-l", &selector, "-o", "name"])?;
         }
         Ok(left.is_empty().then_some(()))

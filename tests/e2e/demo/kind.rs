@@ -139,9 +139,11 @@ fn guide_loads_its_images(demo: &Demo) -> anyhow::Result<()> {
 }
 
 fn short_tests_pass(demo: &Demo) -> anyhow::Result<()> {
-    // Makes room on the node, and loads the tests' images.
+    // Makes room on the node, frees the name for the README's quorum, and loads the tests' images.
     demo.shell(&format!(
-        "kubectl delete dmqmc meta-postgres --cascade=foreground
+        "kubectl delete dmqmc meta --cascade=foreground
+         kubectl delete configmap,pvc,secret -l dmq.io/cluster=meta
+         kubectl delete events --field-selector reason=LeaderChanged
          {XTASK} cluster up --provider kind --nodes 1 --name {}",
         demo.name
     ))?;

@@ -17,7 +17,7 @@ use crate::progress::Steps;
 use crate::tools;
 use crate::workspace::root;
 
-const EXAMPLE: &str = "manifests/examples/minimal.yaml";
+const EXAMPLE: &str = "crates/dev/testenv/src/cluster/demo.yaml";
 const OPERATOR_NAMESPACE: &str = "dmq-system";
 
 /// The pod annotation that identifies an image's contents. A rebuilt image keeps its tag, so
@@ -76,7 +76,7 @@ fn deploy(cluster: &Cluster, provider: Provider, steps: &Steps) -> anyhow::Resul
     steps.announce("installing the operator and `kubectl dmq`");
     install_plugin(cluster, &build.plugin).context("failed to install `kubectl dmq`")?;
     install_operator(cluster, &build.operator)?;
-    steps.announce(&format!("applying {EXAMPLE}"));
+    steps.announce("creating the quorum `meta`");
     apply_example(cluster, &build.node)?;
     let table = output(kubectl(cluster, "default", &["get", "dmqmc"]))?;
     say(&format!("\n$ kubectl get dmqmc\n{}", table.trim_end()));
@@ -215,7 +215,7 @@ fn usage(cluster: &Cluster) -> String {
 To use the cluster:
   export KUBECONFIG="{}"
   export PATH="{}:$PATH"
-  kubectl dmq status meta-postgres
+  kubectl dmq status meta
 
 To delete it, with all its data:
   cargo xtask cluster down --name {}"#,
