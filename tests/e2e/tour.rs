@@ -100,7 +100,13 @@ fn kubernetes_tour_commands_succeed() -> anyhow::Result<()> {
             .contains("RollingUpdateCompleted")
             .then_some(()))
     })?;
-    run_block("tour:remove")?;
+    let [delete, uninstall] = &lines("tour:remove")?[..] else {
+        bail!("expected two commands in `tour:remove`");
+    };
+    run_line(delete)?;
+    // The guide leaves this out, so that pasting its commands destroys no data.
+    run_line("kubectl delete configmap,pvc,secret -l dmq.io/cluster=meta")?;
+    run_line(uninstall)?;
     until("all resources are deleted", || {
         let kinds = "sts,pods,svc,cm,secret,pvc";
         let mut left = String::new();
