@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use dmq_harness::kafka::Connection;
-use dmq_harness::local::free_port;
+use dmq_harness::local::{free_port, wait_until};
 use kafka_protocol::ResponseError;
 use kafka_protocol::ResponseError::{ClusterAuthorizationFailed, TopicAuthorizationFailed};
 use kafka_protocol::messages::{
@@ -94,6 +94,26 @@ pub(crate) async fn run(cluster: &mut Cluster, broker: i16, port: u16) -> anyhow
     Ok(())
 }
 
+async fn state_hash(cluster: &mut Cluster) -> anyhow::Result<Value> {
+    let response = cluster.rest().await?.get("/state-hash").await?;
+    Ok(response.success()?.json["stateHash"].clone())
+}
+
+/// Repeats a request until the state is the same before and after it, and returns its error code.
+/// One attempt is not enough, because brokers also write on their own, for example to assign a new
+/// replica to a log directory.
+async fn without_effect(
+    cluster: &mut Cluster,
+    mut send: impl AsyncFnMut() -> anyhow::Result<Option<i16>>,
+) -> anyhow::Result<Option<i16>> {
+    wait_until("the request leaves the state unchanged", async || {
+        let before = state_hash(cluster).await?;
+        let code = send().await?;
+        Ok((state_hash(cluster).await? == before).then_some(code))
+    })
+    .await
+}
+
 /// Returns the only item of a response.
 fn only<T>(items: &[T]) -> Option<&T> {
     items.first().filter(|_| items.len() == 1)
@@ -117,11 +137,6 @@ impl Table<'_> {
         TopicName(self.text())
     }
 
-    async fn state_hash(&mut self) -> anyhow::Result<Value> {
-        let response = self.cluster.rest().await?.get("/state-hash").await?;
-        Ok(response.success()?.json["stateHash"].clone())
-    }
-
     /// Sends one request as both users. `code` finds the error code in a response.
     async fn row<Q: Request>(
         &mut self,
@@ -129,23 +144,31 @@ impl Table<'_> {
         (denial, effect): (ResponseError, Effect),
         code: fn(&Q::Response) -> Option<i16>,
     ) -> anyhow::Result<()> {
-        let (name, before) = (std::any::type_name::<Q>(), self.state_hash().await?);
-        let found = code(&self.denied.send(&request, version).await?);
+        let name = std::any::type_name::<Q>();
+        let found = without_effect(self.cluster, async || {
+            Ok(code(&self.denied.send(&request, version).await?))
+        });
+        let found = found
+            .await
+            .with_context(|| format!("{name} without rights"))?;
         ensure!(
             found == Some(denial.code()),
             "{name} without rights: error {found:?}"
         );
-        ensure!(
-            self.state_hash().await? == before,
-            "{name} was denied but took effect"
-        );
-        let found = code(&self.allowed.send(&request, version).await?);
+
+        let mut send = async || Ok(code(&self.allowed.send(&request, version).await?));
+        let found = match effect {
+            Effect::Reads => without_effect(self.cluster, send).await.context(name)?,
+            Effect::Writes => {
+                // This also fails if the first of several denied attempts made the change.
+                let before = state_hash(self.cluster).await?;
+                let found = send().await?;
+                let has_changed = state_hash(self.cluster).await? != before;
+                ensure!(has_changed, "{name} had no effect: error {found:?}");
+                found
+            }
+        };
         ensure!(found == Some(0), "{name} with rights: error {found:?}");
-        let has_changed = self.state_hash().await? != before;
-        ensure!(
-            has_changed == (effect == Effect::Writes),
-            "{name}: expected {effect:?}"
-        );
         self.sent.insert(Q::KEY);
         Ok(())
     }
