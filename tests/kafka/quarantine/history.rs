@@ -17,13 +17,9 @@ const USERS: [&str; 2] = ["alice", "bob"];
 
 /// The kind, the actor and a part of the message or evidence of each event that must appear.
 const STORY: [[&str; 3]; 9] = [
-    ["JOB_SUBMITTED", "anonymous", "File"],
+    ["JOB_SUBMITTED", "anonymous", "a reassignment plan"],
     ["BROKER_QUARANTINED", "controller", "broker 1"],
-    [
-        "CONFIG_CHANGED",
-        "User:alice",
-        "\"604800000\" to \"3600000\"",
-    ],
+    ["CONFIG_CHANGED", "User:alice", "from 7 d to 1 h"],
     ["REASSIGNMENT_CANCELLED", "User:bob", "bulk:0"],
     ["JOB_FAILED", "controller", "another client cancelled"],
     ["BROKER_ON_PROBATION", "controller", "broker 1"],
