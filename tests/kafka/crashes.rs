@@ -12,7 +12,7 @@ use dmq_harness::terminal::Shell;
 use reqwest::Method;
 use serde_json::json;
 
-use crate::cluster::Cluster;
+use crate::cluster::{BOOTSTRAP_SERVERS, Cluster};
 use crate::faults::{self, progress, recover};
 use crate::restore::wait_for_records;
 
@@ -276,7 +276,9 @@ async fn survive_firewall_in_both_directions(cluster: &mut Cluster) -> anyhow::R
     Ok(())
 }
 
-/// Kafka adds jitter to its connection timeout, so this has several rounds.
+/// Broker 1 takes longer than its session to find the new controller. In practice that is a matter of
+/// chance, because a broker asks its bootstrap servers in random order, including the vanished one.
+/// Here it has a long timeout instead, and the newer brokers can only ask the surviving nodes.
 #[tokio::test]
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn vanished_controller_gets_no_broker_fenced() -> anyhow::Result<()> {
@@ -289,34 +291,40 @@ async fn vanished_controller_gets_no_broker_fenced() -> anyhow::Result<()> {
     enable_loopback()?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;
-        // Its heartbeat then times out before it knows the new leader, so it dials the old one.
-        cluster.brokers[1].set("controller.quorum.fetch.timeout.ms", "6000");
+        let (old, survivors) = (1, [2, 3]);
+        let address = |id| Ok(format!("127.0.0.1:{}", cluster.quorum.kafka_port(id)?));
+        let addresses: anyhow::Result<Vec<_>> = survivors.into_iter().map(address).collect();
+        let addresses = addresses?.join(",");
+        for broker in &mut cluster.brokers[1..] {
+            broker.set(BOOTSTRAP_SERVERS, &addresses);
+        }
+        cluster.brokers[1].set("controller.quorum.request.timeout.ms", "14000");
         cluster.start_brokers().await?;
         faults::start_load(cluster).await?;
-        for _ in 0..4 {
-            cluster.step("the controller's host vanishes");
-            let old = cluster.quorum.controller().await?;
-            let port = cluster.quorum.kafka_port(old)?;
-            filter("inbound", &format!("tcp dport {port} drop"))?;
-            filter("outbound", &format!("tcp sport {port} drop"))?;
-            cluster.quorum.node(old)?.pause()?;
-            let others = cluster.quorum.others(old);
-            let new = cluster.quorum.controller_among(&others).await?;
-            cluster.quorum.node(old)?.kill()?;
-            // These take longer than the controller waits for a first heartbeat.
-            wait_for_records(cluster, 44).await?;
-            let log = cluster.quorum.node(new)?.log();
-            ensure!(!log.contains("SESSION_TIMEOUT"), "a live broker was fenced");
-            ensure!(
-                !log.contains("changed a broker's quarantine"),
-                "a healthy broker was quarantined"
-            );
-            filter("inbound", "")?;
-            filter("outbound", "")?;
-            cluster.quorum.node(old)?.start()?;
-            cluster.quorum.node(old)?.wait_until_ready().await?;
-            progress(cluster).await?;
-        }
+        faults::make_controller(cluster, old).await?;
+        // The brokers must have found it before it vanishes.
+        wait_for_records(cluster, 4).await?;
+
+        cluster.step("the controller's host vanishes");
+        let port = cluster.quorum.kafka_port(old)?;
+        filter("inbound", &format!("tcp dport {port} drop"))?;
+        filter("outbound", &format!("tcp sport {port} drop"))?;
+        cluster.quorum.node(old)?.pause()?;
+        let new = cluster.quorum.controller_among(&survivors).await?;
+        cluster.quorum.node(old)?.kill()?;
+        // These take longer than the controller waits for a first heartbeat.
+        wait_for_records(cluster, 44).await?;
+        let log = cluster.quorum.node(new)?.log();
+        ensure!(!log.contains("SESSION_TIMEOUT"), "a live broker was fenced");
+        ensure!(
+            !log.contains("changed a broker's quarantine"),
+            "a healthy broker was quarantined"
+        );
+        filter("inbound", "")?;
+        filter("outbound", "")?;
+        cluster.quorum.node(old)?.start()?;
+        cluster.quorum.node(old)?.wait_until_ready().await?;
+        progress(cluster).await?;
         faults::finish_load(cluster).await
     };
     let quorum = Quorum::start(&QuorumOptions::default().with_kafka()).await?;

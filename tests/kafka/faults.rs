@@ -35,6 +35,20 @@ pub(crate) async fn progress(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.run(&["load-progress"]).await.map(drop)
 }
 
+/// Transfers the leadership to a node, unless it already leads.
+pub(crate) async fn make_controller(cluster: &mut Cluster, id: u32) -> anyhow::Result<()> {
+    let transfer = async |cluster: &mut Cluster| {
+        let is_done = cluster.quorum.leading().await? == id;
+        if !is_done {
+            let (rest, body) = (cluster.rest().await?, json!({ "target": id }));
+            rest.post("/quorum/leader:transfer", &body).await?;
+        }
+        Ok(is_done)
+    };
+    let what = format!("node {id} is the controller");
+    cluster.until(&what, transfer).await
+}
+
 /// Waits until all replicas are in sync, lets every broker lead, and verifies the records.
 pub(crate) async fn recover(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.in_sync(LOAD).await?;
@@ -172,15 +186,7 @@ pub(crate) async fn change_voters(cluster: &mut Cluster) -> anyhow::Result<()> {
     quorum.set_voters(&voters).await?.success()?;
     quorum.serves_kafka(&voters).await?;
     quorum.node(old)?.stop().await?;
-    let transfer = async |cluster: &mut Cluster| {
-        let is_done = cluster.quorum.leading().await? == 4;
-        if !is_done {
-            let (rest, body) = (cluster.rest().await?, json!({ "target": 4 }));
-            rest.post("/quorum/leader:transfer", &body).await?;
-        }
-        Ok(is_done)
-    };
-    cluster.until("node 4 is the controller", transfer).await?;
+    make_controller(cluster, 4).await?;
     use_controller(cluster, "after-voters").await?;
     recover(cluster).await
 }

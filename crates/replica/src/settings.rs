@@ -6,10 +6,8 @@ use dmq_raft::Config;
 
 use crate::QUEUE_BYTES_MAX;
 
-/// Kafka's default `broker.heartbeat.interval.ms`, which is also the timeout of a heartbeat.
-const KAFKA_HEARTBEAT_MS: u64 = 2_000;
-/// Kafka's default `socket.connection.setup.timeout.ms`, plus its jitter of up to 20 %.
-const KAFKA_CONNECT_MS: u64 = 12_000;
+/// Enough for about four attempts to find a new controller, at Kafka's default timeouts.
+const KAFKA_REDIAL_MS: u64 = 18_000;
 
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -43,8 +41,8 @@ pub struct Settings {
     /// fetches time out after 2 s.
     pub discovery_ticks: u64,
     /// How long a new controller waits for a Kafka broker's first heartbeat. If the old one's host
-    /// has vanished, a heartbeat falls due, times out, a connection attempt times out, and the next
-    /// heartbeat falls due. Default 18 s.
+    /// has vanished, the broker's fetches from it must time out before it asks another node. Default
+    /// 18 s.
     pub redial_ticks: u64,
     /// How long a heartbeat waits to take effect. Default 5 s.
     pub heartbeat_wait_ticks: u64,
@@ -111,7 +109,7 @@ impl Settings {
             membership_ticks: ticks(10_000),
             session_ticks: ticks(9_000),
             discovery_ticks: ticks(5_000),
-            redial_ticks: ticks(3 * KAFKA_HEARTBEAT_MS + KAFKA_CONNECT_MS),
+            redial_ticks: ticks(KAFKA_REDIAL_MS),
             heartbeat_wait_ticks: ticks(5_000),
             stall_ticks: 2 * election,
             lag_ticks: ticks(10_000),
