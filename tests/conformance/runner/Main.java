@@ -9,6 +9,9 @@ import runner.Expectations.Kind;
 /** Selects test methods, runs them in parallel, and compares the results with the list. */
 public final class Main {
     private static final String MANUAL = "../../docs/development/conformance.md";
+    /** Gives a producer 15 s to fill a log segment, which is too little while other JVMs run. */
+    private static final String NEEDS_IDLE_MACHINE =
+        "DynamicBrokerReconfigurationTest.testDefaultTopicConfig";
 
     private final Path source;
     private final Path output;
@@ -39,11 +42,14 @@ public final class Main {
         if (!unknown.isEmpty()) return unknown;
         List<TestMethod> selected = select(all, filters);
         var pending = new ConcurrentLinkedQueue<TestMethod>();
+        var alone = new ConcurrentLinkedQueue<TestMethod>();
         for (TestMethod method : selected) {
             boolean isSettled = onlyReports || resumes && problems(method).isEmpty();
-            if (expectations.isRun(method.name()) && !isSettled) pending.add(method);
+            if (!expectations.isRun(method.name()) || isSettled) continue;
+            (method.name().equals(NEEDS_IDLE_MACHINE) ? alone : pending).add(method);
         }
         execute(pending);
+        execute(alone);
         var problems = new ArrayList<String>();
         for (TestMethod method : selected) problems.addAll(problems(method));
         if (!problems.isEmpty()) return problems;
@@ -70,6 +76,7 @@ public final class Main {
 
     private void execute(Queue<TestMethod> pending) throws Exception {
         int total = pending.size();
+        if (total == 0) return;
         var finished = new AtomicInteger();
         Callable<Void> job = () -> {
             try (var worker = new WorkerProcess()) {
