@@ -97,9 +97,9 @@ impl ObservedBrokers {
         (self.pods.iter().map(Arc::as_ref)).filter(|it| pod::has_opted_in(it))
     }
 
-    pub fn set_secrets(&mut self, secrets: BrokerSecrets) {
+    pub fn set_secrets(&mut self, secrets: BrokerSecrets, now: Timestamp) {
         self.secrets = secrets;
-        let renewed = self.renewed_pods();
+        let renewed = self.renewed_pods(now);
         self.outdated.extend(renewed);
     }
 

@@ -85,6 +85,8 @@ fn missed_renewal_is_reported_and_repaired() -> anyhow::Result<()> {
         println!("all {} records are stored", kafka.run(&["load-finish"])?);
         kafka.wait_condition("BrokerCertificateValid", "False", "expired at")?;
 
+        // Its successor cannot register, so it never becomes Ready.
+        kubectl(&["delete", "pod", "kafka-0", "-n", ns])?;
         delete_controller(&kafka)?;
         kafka.wait_condition("BrokerPodsHealthy", "False", "rejects the certificate")?;
         let failure = kafka.wait_kstatus("Failed")?;
@@ -95,7 +97,8 @@ fn missed_renewal_is_reported_and_repaired() -> anyhow::Result<()> {
 
         set_lifetime(ns, BROKERS, LONG.certificate)?;
         let _cert_manager = CertManager::start()?;
-        kafka.plugin("wait")?;
+        // Left alone, that broker would exit after ten minutes, and restart with the new certificate.
+        kafka.plugin("wait --max-wait 8m")?;
         kafka.wait_kstatus("Current")?;
         kafka.run(&["load-verify"]).map(drop)
     };

@@ -139,6 +139,14 @@ impl ClientCertificate {
             how_to_renew: "Renew it, or its CA, at the source in spec.kafka.tls.".to_owned(),
         })
     }
+
+    /// Whether the pod's broker is running with an earlier version that has expired. A container
+    /// reads the Secret again when it restarts.
+    fn has_expired_in(&self, pod: &Pod, now: Timestamp) -> bool {
+        let started = pod::started_at(pod).filter(|_| pod::mounts(pod, &self.secret));
+        let deadline = started.and_then(|it| self.earlier.loaded_at(it.0)?.deadline);
+        deadline.is_some_and(|it| it <= now)
+    }
 }
 
 impl ObservedBrokers {
@@ -152,11 +160,16 @@ impl ObservedBrokers {
         listener.into_iter().chain(client)
     }
 
-    /// Returns the pods that a renewal has outdated. A pod counts only once it is Ready, so that a
-    /// renewal never interrupts a recovery.
-    pub(super) fn renewed_pods(&self) -> Vec<String> {
+    /// Returns the pods that a renewal has outdated. So that a renewal interrupts no recovery, a pod
+    /// counts only once it is Ready, unless the old certificate keeps it from becoming Ready.
+    pub(super) fn renewed_pods(&self, now: Timestamp) -> Vec<String> {
+        let is_locked_out = |pod| {
+            let client = self.secrets.client.as_ref();
+            client.is_some_and(|it| it.has_expired_in(pod, now))
+        };
         let behind = self.loaded().flat_map(|it| it.behind().collect::<Vec<_>>());
-        let due = behind.filter(|it| pod::has_opted_in(it) && pod::is_true(it, "Ready"));
+        let behind = behind.filter(|it| pod::has_opted_in(it));
+        let due = behind.filter(|it| pod::is_true(it, "Ready") || is_locked_out(it));
         due.map(Pod::name_any).collect()
     }
 

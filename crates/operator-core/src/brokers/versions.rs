@@ -68,8 +68,13 @@ impl EarlierVersions {
     /// Returns the oldest version that the pod may have loaded, unless that is the current one.
     pub(super) fn loaded_by(&self, pod: &Pod) -> Option<EarlierVersion> {
         let Time(created) = pod.creation_timestamp()?;
+        self.loaded_at(created)
+    }
+
+    /// Like [`Self::loaded_by`], for a broker that started at this time.
+    pub(super) fn loaded_at(&self, start: Timestamp) -> Option<EarlierVersion> {
         let mut versions = self.0.iter().copied();
-        versions.find(|it| created.duration_since(it.replaced_at) < PROPAGATION)
+        versions.find(|it| start.duration_since(it.replaced_at) < PROPAGATION)
     }
 
     /// Whether a new pod gets the current version.

@@ -177,7 +177,7 @@ async fn update_secrets(
             secrets = current;
         });
     }
-    observed.set_secrets(secrets);
+    observed.set_secrets(secrets, Timestamp::now());
     result
 }
 

@@ -67,7 +67,7 @@ fn created_at(times: [i64; 3], secrets: BrokerSecrets) -> ObservedBrokers {
         };
         pod.spec.as_mut().unwrap().volumes = serde_json::from_value(json!([volume])).unwrap();
     }
-    observed.set_secrets(secrets);
+    observed.set_secrets(secrets, at(0).0);
     observed
 }
 
@@ -100,9 +100,44 @@ fn renewal_replaces_each_older_pod_once_it_is_ready() {
         observed.outdated.clear();
         observed.fence(0);
         observed.pod(0).status = None;
-        observed.set_secrets(renewed);
+        observed.set_secrets(renewed, at(299).0);
         assert_eq!(observed.next(), "wait");
     }
+}
+
+/// Returns fenced brokers, after a certificate expired at 300 and was renewed at 400. The first is
+/// not Ready, and its container started at `start`.
+fn renewed_too_late(
+    secrets: fn(i64, EarlierVersions) -> BrokerSecrets,
+    start: i64,
+) -> ObservedBrokers {
+    let mut observed = created_at([350, 50, 50], BrokerSecrets::default());
+    (0..3).for_each(|id| observed.fence(id));
+    let status = observed.pod(0).status.as_mut().unwrap();
+    status.conditions = None;
+    let container = &mut status.container_statuses.as_mut().unwrap()[0];
+    let running = json!({"running": {"startedAt": at(start)}});
+    container.state = serde_json::from_value(running).unwrap();
+    observed.set_secrets(secrets(90, versions(&[(400, 300)])), at(420).0);
+    observed
+}
+
+/// Such a pod never becomes Ready, and would look like a bad update that holds back the others.
+#[test]
+fn pod_that_started_with_an_expired_certificate_is_replaced_with_the_others() {
+    let mut observed = renewed_too_late(client, 350);
+    for id in 0..3 {
+        assert_eq!(observed.next(), format!("delete {id}"));
+        observed.pod(id).metadata.deletion_timestamp = Some(at(420));
+    }
+}
+
+#[test]
+fn late_renewal_interrupts_no_recovery_that_can_finish() {
+    // This container has loaded the new certificate.
+    assert_eq!(renewed_too_late(client, 415).next(), "wait");
+    // A broker becomes Ready without its certificate for clients.
+    assert_eq!(renewed_too_late(listener, 350).next(), "wait");
 }
 
 #[test]
@@ -138,7 +173,7 @@ fn pods_that_have_not_opted_in_get_a_deadline_and_no_restart() {
     for id in 0..3 {
         (observed.pod(id).metadata.labels.as_mut().unwrap()).remove(label::SAFE_STOP);
     }
-    observed.set_secrets(client(90, versions(&[(100, 30 * DAY)])));
+    observed.set_secrets(client(90, versions(&[(100, 30 * DAY)])), at(DAY).0);
     assert!(observed.outdated.is_empty());
     assert_eq!(reason(&observed, DAY), "True AsExpected");
     assert_eq!(reason(&observed, 20 * DAY), "False CertificateExpiring");
