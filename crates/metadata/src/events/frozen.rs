@@ -2,9 +2,12 @@
 //! with other wording would diverge from its quorum. Never change it, and add no prose: a new fact
 //! gets a typed field, and its wording goes in `message`.
 
+mod escape;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
+use self::escape::quote;
 use super::ConfigChange;
 use crate::ids::{DirectoryId, TopicId};
 use crate::kafka::HoldCause;
@@ -33,7 +36,6 @@ pub(super) fn topic_configs(topic: &Topic) -> String {
 
 /// One of the config changes that share an event.
 pub(super) fn config_change(change: &ConfigChange) -> String {
-    // Unlike `quoted`, this depends on no version of Unicode.
     let escaped = |value: &str| {
         let kept = prefix(value, QUOTED_BYTES_MAX);
         let end = if kept.len() < value.len() { "..." } else { "" };
@@ -89,8 +91,8 @@ pub(super) fn job_scope(goal: &Goal) -> String {
 pub(super) fn quoted(value: Option<&str>) -> String {
     match value {
         None => "the default".to_owned(),
-        Some(value) if value.len() <= QUOTED_BYTES_MAX => format!("{value:?}"),
-        Some(value) => format!("{:?}...", prefix(value, QUOTED_BYTES_MAX)),
+        Some(value) if value.len() <= QUOTED_BYTES_MAX => quote(value),
+        Some(value) => format!("{}...", quote(prefix(value, QUOTED_BYTES_MAX))),
     }
 }
 
@@ -114,12 +116,10 @@ mod tests {
 
     use super::*;
 
-    /// Rust escapes the characters that its version of Unicode lacks. If a new toolchain fails this
-    /// test, `quoted` must escape the characters that Unicode has added since.
     #[test]
-    fn toolchain_escapes_the_same_characters_as_the_release() {
-        let quote = |character: char| quoted(Some(character.encode_utf8(&mut [0; 4])));
-        let all: String = ('\0'..=char::MAX).map(quote).collect();
+    fn every_character_is_quoted_as_in_the_release() {
+        let alone = |character: char| quoted(Some(character.encode_utf8(&mut [0; 4])));
+        let all: String = ('\0'..=char::MAX).map(alone).collect();
         assert_eq!(xxh3_64(all.as_bytes()), 15_226_657_276_479_777_720);
     }
 }
