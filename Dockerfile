@@ -5,7 +5,7 @@
 #
 # Add `--build-arg PROFILE=quick` for binaries that compile faster and run slower.
 ARG PROFILE=production
-ARG RUST=1.95.0
+ARG RUST=1.100.1
 
 # The slim variant lacks make, which the jemalloc build needs.
 FROM rust:${RUST}-bookworm AS toolchain

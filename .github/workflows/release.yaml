@@ -51,7 +51,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     container:
       # The Dockerfile's base image. Binaries built on the runner itself would need a newer glibc.
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # `dmqctl check` fails on an almost full disk, which the runner's may be after the build.
       options: --tmpfs /scratch
     timeout-minutes: 120

@@ -17,9 +17,9 @@ use kafka_protocol::messages::{
 use serde_json::json;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
 
 const USERS_FILE: &str = "kafka.sasl-plain-users-file";
 const RULES: &str = "kafka.ssl-principal-mapping-rules";
@@ -118,8 +118,7 @@ async fn tls_tunnel(dir: &Path, name: &str, port: u16) -> anyhow::Result<u16> {
     let key = PrivateKeyDer::from_pem_file(dir.join(format!("{name}.key")))?;
     let mut roots = RootCertStore::empty();
     roots.add(certificate("ca")?)?;
-    let config = ClientConfig::builder_with_provider(crypto::ring::default_provider().into())
-        .with_safe_default_protocol_versions()?
+    let config = dmq_api::crypto::client_builder()
         .with_root_certificates(roots)
         .with_client_auth_cert(vec![certificate(name)?], key)?;
     let socket = TcpStream::connect(("127.0.0.1", port)).await?;

@@ -245,7 +245,8 @@ async fn multipart_upload_is_atomic() -> anyhow::Result<()> {
     assert_eq!(place.location(), "s3://dmq/shop/nightly/whole");
     let head = copy(download(&file, file.len()).await?, &place).await?;
     assert_eq!((head.bytes, head.index, head.term), (20_000_000, 42, 7));
-    assert!(store.get("whole").await? == Some(file.clone()));
+    let stored = store.get("whole").await?;
+    assert!(stored.as_ref() == Some(&file), "the object differs");
     place.delete().await?;
     assert!(store.get("whole").await?.is_none());
     // Deletion is idempotent.

@@ -156,7 +156,7 @@ async fn agreed(ports: Vec<u16>) -> anyhow::Result<u64> {
         views.clear();
         for port in &ports {
             let view = Rest::new(*port)?.get("/controller").await;
-            views.push(view.map(|view| view.json).unwrap_or_default());
+            views.push(view.map_or_default(|view| view.json));
         }
         let first = &views[0];
         let leads = views.iter().any(|view| view["isLeader"] == json!(true));

@@ -110,7 +110,7 @@ impl fmt::Display for Role {
 
 /// Hashes a token into the form stored in `auth.file`.
 pub fn hash(token: &str) -> String {
-    format!("{HASH_PREFIX}{:x}", Sha256::digest(token))
+    format!("{HASH_PREFIX}{}", hex::encode(Sha256::digest(token)))
 }
 
 /// Returns the token if `line` is the first line of the output of `dmq-metadata token`.
@@ -154,7 +154,7 @@ pub fn parse(content: &[u8]) -> Result<Vec<Account>, String> {
         return Err(format!("the file is empty; expected `{LAYOUT}`"));
     }
     let file: Option<File> = yaml::parse_secret(content, LAYOUT)?;
-    let entries = file.map(|file| file.accounts).unwrap_or_default();
+    let entries = file.map_or_default(|file| file.accounts);
     let accounts: Result<Vec<Account>, String> = entries.iter().map(account).collect();
     let accounts = accounts?;
     check_distinct(&accounts)?;

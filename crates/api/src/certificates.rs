@@ -5,10 +5,11 @@
 use std::error::Error;
 use std::io;
 
-use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use rustls::{AlertDescription, CertificateError, OtherError};
+
+use crate::crypto;
 
 /// Why a certificate chain and a private key cannot be used together.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -46,7 +47,7 @@ pub fn check_pair(
     chain: &[CertificateDer<'static>],
     key: &PrivateKeyDer<'_>,
 ) -> Result<(), PairError> {
-    let key = ring::default_provider()
+    let key = crypto::provider()
         .key_provider
         .load_private_key(key.clone_key());
     let pair = CertifiedKey::new(chain.to_vec(), key.map_err(|_| PairError::UnsupportedKey)?);

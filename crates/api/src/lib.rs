@@ -9,6 +9,7 @@
 pub mod accounts;
 pub mod certificates;
 pub mod client;
+pub mod crypto;
 pub mod files;
 pub mod peer;
 pub mod problem;

@@ -232,7 +232,7 @@ impl Log {
 
     fn start(&self) -> Scan {
         let checkpoint = self.checkpoint.as_ref();
-        Scan::after(checkpoint.map(|(id, _)| *id).unwrap_or_default())
+        Scan::after(checkpoint.map_or_default(|(id, _)| *id))
     }
 }
 

@@ -117,9 +117,9 @@ pub enum DataDirError {
     NotFormatted { path: PathBuf },
     /// A forced recovery or a restore was started but did not complete.
     #[error("{} is incomplete: run `dmq-metadata {command}` again to finish{}",
-        path.display(), give_up.as_ref().map(|staging| {
+        path.display(), give_up.as_ref().map_or_default(|staging| {
             format!(" (or remove {} to abort)", staging.display())
-        }).unwrap_or_default())]
+        }))]
     Unfinished {
         path: PathBuf,
         /// `recover` or `restore`.

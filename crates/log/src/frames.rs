@@ -121,7 +121,7 @@ impl<'a, F: DiskFile> FrameWalk<'a, F> {
     pub(crate) fn max_synced_to_in_tail(&self) -> io::Result<Option<u64>> {
         let mut largest = None;
         for_windows(self.file, self.offset, self.segment_bytes, |_, window| {
-            for block in window.chunks_exact(BLOCK) {
+            for block in window.as_chunks::<BLOCK>().0 {
                 if let Some((header, _)) =
                     FrameHeader::decode(&block[..FRAME_HEADER_BYTES], self.seed)
                     && header.sequence == self.sequence

@@ -85,9 +85,7 @@ impl Contents {
     /// empty configuration if there is none yet.
     pub(crate) fn configuration_at(&self, index: LogIndex) -> (LogIndex, Configuration) {
         let found = self.configurations.range(..=index).next_back();
-        found
-            .map(|(at, configuration)| (*at, configuration.clone()))
-            .unwrap_or_default()
+        found.map_or_default(|(at, configuration)| (*at, configuration.clone()))
     }
 
     /// Returns the per-entry metadata that `raft` needs.

@@ -7,17 +7,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use dmq_api::client::{Client, ClientError};
+use dmq_api::crypto;
 use dmq_api::rest::security::TlsMode;
 use dmq_crd::names::{self, key};
 use dmq_crd::{DmqMetadataCluster, Port};
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::{Api, ResourceExt as _};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{
-    WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
-};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
+use rustls::{DigitallySignedStruct, SignatureScheme};
 
 pub use self::token::Token;
 use crate::certificates::{certificates, store, verify, verify_host};
@@ -77,7 +76,7 @@ impl Access {
     pub fn client(&self, url: &str) -> Result<Client, ClientError> {
         let mut client = Client::new([url])?;
         if let Some(trust) = self.trust.clone() {
-            let tls = ClientConfig::builder()
+            let tls = crypto::client_builder()
                 .dangerous()
                 .with_custom_certificate_verifier(trust);
             client = client.with_tls(tls.with_no_client_auth())?;
@@ -151,7 +150,7 @@ impl ServerCertVerifier for Trust {
 }
 
 fn algorithms() -> WebPkiSupportedAlgorithms {
-    ring::default_provider().signature_verification_algorithms
+    crypto::provider().signature_verification_algorithms
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use dmq_api::certificates::{self as diagnosis, PairError};
+use dmq_api::crypto;
 use dmq_api::rest::security::{clean_pem, fingerprint};
 use dmq_crd::TlsPort;
 use dmq_crd::names::key;
@@ -18,7 +19,6 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use rustls::RootCertStore;
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -73,9 +73,7 @@ fn bundle_of(
         .into_iter()
         .max_by_key(|signer| signer.not_after)
         .ok_or_else(|| {
-            let why = rejection
-                .map(|error| diagnosis::describe(&error))
-                .unwrap_or_default();
+            let why = rejection.map_or_default(|error| diagnosis::describe(&error));
             format!("tls.crt is not a {role} certificate signed by a CA in ca.crt ({why})")
         })?;
     Ok(Bundle {
@@ -209,9 +207,7 @@ pub(crate) fn verify(
     authorities: &RootCertStore,
     at: UnixTime,
 ) -> Result<(), rustls::Error> {
-    let algorithms = ring::default_provider()
-        .signature_verification_algorithms
-        .all;
+    let algorithms = crypto::provider().signature_verification_algorithms.all;
     verify_server_cert_signed_by_trust_anchor(
         &ParsedCertificate::try_from(leaf)?,
         authorities,

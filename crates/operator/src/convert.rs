@@ -235,8 +235,7 @@ fn requested(claim: &core::PersistentVolumeClaim) -> String {
         .and_then(|spec| spec.resources.as_ref())
         .and_then(|resources| resources.requests.as_ref())
         .and_then(|requests| requests.get("storage"))
-        .map(|size| size.0.clone())
-        .unwrap_or_default()
+        .map_or_default(|size| size.0.clone())
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use dmq_api::crypto;
 use dmq_api::rest::security::TlsResponse;
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
@@ -102,7 +103,7 @@ impl HttpTls {
 
     /// Returns the TLS mode and the fingerprints of the loaded certificates.
     pub fn report(&self) -> TlsResponse {
-        self.0.as_deref().map(PortTls::report).unwrap_or_default()
+        self.0.as_deref().map_or_default(PortTls::report)
     }
 
     async fn follow(self, what: &'static str, reloads: Reloads) {
@@ -181,8 +182,11 @@ fn optional_client_verifier(
     if files.authorities.is_none() {
         return Ok(WebPkiClientVerifier::no_client_auth());
     }
-    WebPkiClientVerifier::builder(Arc::clone(&material.authorities))
-        .allow_unauthenticated()
-        .build()
-        .map_err(|error| files.untrusted(error))
+    WebPkiClientVerifier::builder_with_provider(
+        Arc::clone(&material.authorities),
+        crypto::provider(),
+    )
+    .allow_unauthenticated()
+    .build()
+    .map_err(|error| files.untrusted(error))
 }

@@ -69,7 +69,7 @@ impl Decimal {
     pub fn exactly(self, factor: u64) -> Result<u64, &'static str> {
         let product = self.digits.saturating_mul(factor.into());
         let whole = u64::try_from(product / self.scale).map_err(|_| Self::TOO_LARGE)?;
-        let whole = Some(whole).filter(|_| product.is_multiple_of(self.scale));
+        let whole = product.is_multiple_of(self.scale).then_some(whole);
         whole.ok_or("the value is not a whole number of the unit in which it is stored")
     }
 }

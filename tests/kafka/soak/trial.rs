@@ -209,5 +209,5 @@ impl<'a> Trial<'a> {
 
 /// Returns the items of a JSON array, or none if the field is absent.
 pub(super) fn items(array: &Value) -> &[Value] {
-    array.as_array().map(Vec::as_slice).unwrap_or_default()
+    array.as_array().map_or_default(Vec::as_slice)
 }

@@ -10,6 +10,7 @@ use rustls::{ClientConfig, RootCertStore};
 
 use super::{ClientError, tls};
 use crate::certificates::{PairError, check_pair, describe};
+use crate::crypto;
 use crate::files::path::resolve;
 use crate::rest::PREFIX;
 use crate::rest::security::clean_pem;
@@ -66,7 +67,7 @@ impl TlsFlags {
             PairError::Certificate(_) => certificate.unusable(error),
             PairError::UnsupportedKey | PairError::KeyMismatch => key.unusable(error),
         })?;
-        ClientConfig::builder()
+        crypto::client_builder()
             .with_root_certificates(self.roots()?)
             .with_client_auth_cert(chain, private)
             .map(Some)

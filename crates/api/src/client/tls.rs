@@ -5,6 +5,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
 
 use super::ClientError;
+use crate::crypto;
 use crate::rest::security::clean_pem;
 
 /// Builds a TLS config that trusts only the CA certificates in `pem`.
@@ -37,8 +38,7 @@ pub fn http_builder() -> reqwest::ClientBuilder {
 }
 
 pub(super) fn settings(roots: RootCertStore) -> ClientConfig {
-    // Only one crypto provider is compiled in, so rustls selects it automatically.
-    ClientConfig::builder()
+    crypto::client_builder()
         .with_root_certificates(roots)
         .with_no_client_auth()
 }

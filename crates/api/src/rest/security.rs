@@ -71,7 +71,7 @@ pub fn clean_pem(file: &[u8]) -> Vec<u8> {
 
 /// Returns the hex-encoded SHA-256 hash of a file or a DER certificate.
 pub fn fingerprint(bytes: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(bytes))
+    hex::encode(Sha256::digest(bytes))
 }
 
 #[cfg(test)]

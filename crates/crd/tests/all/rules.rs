@@ -76,8 +76,7 @@ impl Kind {
         let object = |spec| apply_defaults(&self.schema, &self.object(spec));
         kube_cel::validate_compiled(&self.compiled, &object(spec), old.map(object).as_ref())
             .err()
-            .map(kube_cel::ValidationErrors::into_vec)
-            .unwrap_or_default()
+            .map_or_default(kube_cel::ValidationErrors::into_vec)
     }
 }
 

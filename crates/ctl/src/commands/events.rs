@@ -240,7 +240,7 @@ fn table(events: &[ClusterEvent]) -> Table {
 fn cells(event: &ClusterEvent) -> [String; 5] {
     let is_about_job = event.subject.starts_with("jobs/");
     let job = event.job_id.filter(|_| !is_about_job);
-    let job = job.map(|id| format!(", in job {id}")).unwrap_or_default();
+    let job = job.map_or_default(|id| format!(", in job {id}"));
     let evidence = event.evidence.as_ref().map(|text| format!(": {text}"));
     [
         event.id.clone(),

@@ -83,7 +83,7 @@ impl Progress {
             self.bar.set_message(message.unwrap_or_default());
             self.bar.enable_steady_tick(Duration::from_millis(200));
         } else if is_due {
-            let text = text.map(|it| format!("; copied {it}")).unwrap_or_default();
+            let text = text.map_or_default(|it| format!("; copied {it}"));
             print_stderr(&format!(
                 "{done} of {total} moves done, {running} in progress{text}"
             ));

@@ -174,7 +174,7 @@ impl Watch {
         })));
         if state == JobState::Paused {
             let flag = job.throttle.filter(|_| !job.durable).map(throttle_flag);
-            let flag = flag.map(|it| format!(", with {it}")).unwrap_or_default();
+            let flag = flag.map_or_default(|it| format!(", with {it}"));
             print_stderr(&format!(
                 "Its moves in progress continue, unless you run `jobs cancel {id}`. Run `jobs \
                  resume {id}` or the same command again to resume{flag}."

@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use dmq_api::crypto;
 use dmq_harness::local::QuorumOptions;
 use rcgen::{CertificateParams, KeyPair, SanType};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::RootCertStore;
 use tokio_rustls::TlsConnector;
 
 use crate::dmq::NODES;
@@ -44,7 +45,7 @@ pub(crate) fn prepare(
     }
     let mut trusted = RootCertStore::empty();
     trusted.add(certificate.der().clone())?;
-    let client = ClientConfig::builder()
+    let client = crypto::client_builder()
         .with_root_certificates(trusted)
         .with_no_client_auth();
     Ok(Arc::new(client).into())

@@ -4,5 +4,5 @@ use sha2::{Digest as _, Sha256};
 
 /// Returns the SHA-256 of `bytes` in hex.
 pub(crate) fn hash(bytes: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(bytes))
+    hex::encode(Sha256::digest(bytes))
 }

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 
 use crate::go::go;
 use crate::workspace::{cache, cargo};
@@ -19,8 +19,6 @@ const KIND: &str = "0.30.0";
 const MDBOOK: &str = "0.5.2";
 const MDBOOK_MERMAID: &str = "0.17.0";
 const OPENAPI_PYTHON_CLIENT: &str = "0.29.1";
-/// The closest version to `rust-toolchain.toml` that comes with the macOS standard library.
-const CONDA_RUST: &str = "1.96.0";
 
 const PREFIX: &str = "prefix";
 /// Shows that [`PREFIX`] is complete, because a conda environment cannot be moved into place.
@@ -78,22 +76,19 @@ pub fn mdbook_mermaid() -> anyhow::Result<PathBuf> {
     from_conda_or_cargo("mdbook-mermaid", MDBOOK_MERMAID)
 }
 
-/// Returns a `rustc` that has the standard library of `target`: the toolchain's own if it has that
-/// library or `rustup` can add it, and otherwise conda-forge's.
-pub fn rustc_for(target: &str) -> anyhow::Result<PathBuf> {
+/// Adds the standard library of `target` to the Rust toolchain, unless it is already there.
+pub fn add_rust_target(target: &str) -> anyhow::Result<()> {
     let mut print = Command::new("rustc");
     print.args(["--print=target-libdir", "--target", target]);
     let library = PathBuf::from(process::output(print)?.trim_end());
-    let mut add = Command::new("rustup");
-    add.args(["target", "add", target]);
-    // `rustup` may be installed without managing this `rustc`.
-    if library.is_dir() || (process::run(add).is_ok() && library.is_dir()) {
-        return Ok("rustc".into());
+    if !library.is_dir() {
+        let mut add = Command::new("rustup");
+        add.args(["target", "add", target]);
+        process::run(add)?;
     }
-    provide("rustc", &format!("{CONDA_RUST}-{target}"), |prefix| {
-        let rust = format!("rust={CONDA_RUST}");
-        conda::install(prefix, &[&rust, &format!("rust-std-{target}={CONDA_RUST}")])
-    })
+    // `rustup` may be installed without managing this `rustc`.
+    ensure!(library.is_dir(), "`rustc` has no library for {target}");
+    Ok(())
 }
 
 /// Returns the path of an OCI registry server. Its Debian package is only unpacked, because
@@ -121,7 +116,7 @@ pub fn openapi_python_client() -> anyhow::Result<PathBuf> {
     provide("openapi-python-client", OPENAPI_PYTHON_CLIENT, |prefix| {
         let mut venv = Command::new("python3");
         venv.args(["-m", "venv"]).arg(prefix);
-        process::run(venv).context("this requires Python 3.11 or later, with `venv`")?;
+        process::run(venv).context("this requires Python 3.15, with `venv`")?;
         let mut install = Command::new(prefix.join("bin/pip"));
         install.args(["install", "--quiet", "--only-binary=:all:"]);
         install.arg(format!("openapi-python-client=={OPENAPI_PYTHON_CLIENT}"));

@@ -7,5 +7,8 @@ pub mod sim;
 mod stopwatch;
 pub mod walker;
 
+// These are dependencies only so that `cargo run` gets the same features as the tests.
+use {semver as _, stateright as _};
+
 pub use environment::number;
 pub use stopwatch::Stopwatch;

@@ -71,7 +71,7 @@ impl Cluster {
         let broker = self.image.broker(BrokerId(id));
         BrokerSession {
             broker_id: BrokerId(id),
-            epoch: broker.map(|broker| broker.epoch).unwrap_or_default(),
+            epoch: broker.map_or_default(|broker| broker.epoch),
         }
     }
 

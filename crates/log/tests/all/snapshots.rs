@@ -111,7 +111,7 @@ fn snapshot_round_trips() {
         let opened = SnapshotReader::open(&disk, path).unwrap();
         assert_eq!(opened.info(), &written);
         let whole = sha2::Sha256::digest(std::fs::read(path).unwrap());
-        assert_eq!(opened.file_sha256(), format!("{whole:x}"));
+        assert_eq!(opened.file_sha256(), hex::encode(whole));
     }
     let listed: Vec<_> = store
         .list()

@@ -228,7 +228,7 @@ impl AlterConfigs {
             return image.partitions_depending_on_min_isr(None);
         };
         let of_topic = |topic: &Arc<Topic>| image.partitions_depending_on_min_isr(Some(topic.id));
-        image.topic(topic).map(of_topic).unwrap_or_default()
+        image.topic(topic).map_or_default(of_topic)
     }
 
     /// Evaluates the edits for a topic. Returns the names of the changed configs and the row

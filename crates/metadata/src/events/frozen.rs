@@ -76,7 +76,7 @@ pub(super) const fn coverage(coverage: Coverage) -> &'static str {
 pub(super) fn job_scope(goal: &Goal) -> String {
     let brokers: Vec<String> = goal.brokers.iter().map(ToString::to_string).collect();
     let factor = Some(goal.replication_factor).filter(|factor| *factor > 0);
-    let factor = factor.map(|factor| factor.to_string()).unwrap_or_default();
+    let factor = factor.map_or_default(|factor| factor.to_string());
     let parts = [
         ("brokers", brokers.join(", ")),
         ("replication factor", factor),

@@ -82,7 +82,7 @@ impl Image {
     /// Returns the idempotency record totals for one account and for the whole table.
     pub(crate) fn record_totals(&self, principal: &Principal) -> (RecordTotals, RecordTotals) {
         let own = self.usage.accounts.get(principal);
-        let own = own.map(|account| account.totals).unwrap_or_default();
+        let own = own.map_or_default(|account| account.totals);
         (own, self.usage.records)
     }
 

@@ -132,7 +132,7 @@ pub(crate) fn record(image: &Image, envelope: &Envelope, changes: &[Change]) -> 
     let (topic, _) = elected.keys().next_back()?;
     let (now, topic) = (image.log_time(), &image.topic_by_id(*topic)?.name);
     let earlier = image.recent_unclean_elections(now);
-    let mut counts = earlier.map(|it| it.counts).unwrap_or_default();
+    let mut counts = earlier.map_or_default(|it| it.counts);
     for coverage in elected.values() {
         counts.add(*coverage, 1);
     }

@@ -154,7 +154,7 @@ impl QuotaKey {
     pub fn key(&self) -> PropertyKey {
         let entity = &self.entity;
         let [user, client_id, ip] = [&entity.user, &entity.client_id, &entity.ip]
-            .map(|part| part.as_ref().map(EntityName::to_field).unwrap_or_default());
+            .map(|part| part.as_ref().map_or_default(EntityName::to_field));
         PropertyKey {
             scope: Scope::ClientQuotas,
             name: property_codec::join(&[&user, &client_id, &ip, &self.name]),

@@ -494,5 +494,5 @@ fn rows_of_different_kinds_have_distinct_hashes() {
             .iter()
             .all(|kind| cluster.image.rows().any(|row| kind(&row)))
     );
-    assert!(cluster.image.log_time() == LogTime(77));
+    assert_eq!(cluster.image.log_time(), LogTime(77));
 }

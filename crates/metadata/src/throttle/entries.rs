@@ -171,7 +171,7 @@ impl<'a> Write<'a> {
         if let [leaders, Some(followers)] = &mut after {
             // Other tools list leaders too, and do so before they start a move. An idle entry
             // without any is therefore an old one of ours, which a client has written back.
-            let others = leaders.as_ref().map(partitions).unwrap_or_default();
+            let others = leaders.as_ref().map_or_default(partitions);
             followers.retain(|pair| others.contains(&pair.0) || is_copy(image, topic, *pair));
             followers.extend(entries);
         }

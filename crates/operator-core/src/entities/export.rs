@@ -183,7 +183,7 @@ fn hashed_name(cluster: &str, target: &str) -> String {
     let words: Vec<&str> = words.filter(|it| !it.is_empty()).collect();
     let mut readable = words.join("-").to_ascii_lowercase();
     readable.truncate(NAME_MAX - HASH_LENGTH - 1);
-    let hash = Sha256::digest(format!("{cluster}/{target}"));
-    let name = format!("{readable}-{hash:.HASH_LENGTH$x}");
+    let hash = hex::encode(Sha256::digest(format!("{cluster}/{target}")));
+    let name = format!("{readable}-{hash:.HASH_LENGTH$}");
     name.trim_start_matches('-').to_owned()
 }

@@ -30,11 +30,7 @@ pub(super) fn advance(view: &View<'_>, plan: &mut PlanBuilder) {
             plan.act(Action::ChangeSecret(change));
         }
     }
-    let mut changes = security
-        .accounts
-        .as_ref()
-        .map(account_changes)
-        .unwrap_or_default();
+    let mut changes = security.accounts.as_ref().map_or_default(account_changes);
     for (port, secrets) in &security.ports {
         if let Rotation::Change(change) = rotation(observed, *port, secrets) {
             changes.push(change);

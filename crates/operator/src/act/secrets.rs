@@ -135,7 +135,7 @@ impl Actor<'_> {
             .observation
             .secrets
             .get(&names::kafka_trust(&self.key.name));
-        trust.map(signers).unwrap_or_default()
+        trust.map_or_default(signers)
     }
 
     /// Builds `<name>-kafka-trust`.
@@ -188,7 +188,7 @@ impl Actor<'_> {
         let data = [(key::KEYSTORE, &*keystore), (key::AUTHORITIES, &*trusted)];
         let mut secret = self.desired.secret(names::kafka(name), &data);
         let live = secrets.get(&names::kafka(name));
-        let mut earlier = (live.map(|it| EarlierVersions::of(&it.metadata))).unwrap_or_default();
+        let mut earlier = live.map_or_default(|it| EarlierVersions::of(&it.metadata));
         let next = published_bundle(&secret).ok_or("the certificate's CA is not trusted")?;
         record_publication(observed, &next, &mut earlier);
         earlier.write_to(&mut secret.metadata);

@@ -126,7 +126,7 @@ impl StreamDigest {
     }
 
     fn compare(self, head: &SnapshotHead, who: &str) -> Result<(), Error> {
-        let hash = format!("{:x}", self.hash.finalize());
+        let hash = hex::encode(self.hash.finalize());
         if self.bytes == head.bytes && hash == head.sha256 {
             return Ok(());
         }

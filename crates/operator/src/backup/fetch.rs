@@ -95,5 +95,5 @@ async fn download(target: &BackupTarget, to: &Path) -> Result<String, Error> {
         file.write_all(&piece).await.map_err(failed)?;
     }
     file.flush().await.map_err(failed)?;
-    Ok(format!("{:x}", hash.finalize()))
+    Ok(hex::encode(hash.finalize()))
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use dmq_api::certificates::explain;
+use dmq_api::crypto;
 use dmq_api::rest::security::clean_pem;
 use http::header::AUTHORIZATION;
 use http::{Method, StatusCode};
@@ -151,7 +152,7 @@ fn tls(authorities: &str) -> Result<ClientConfig, Error> {
         let added = roots.add(given.into_contents().into());
         added.map_err(|error| unusable(&error))?;
     }
-    let config = ClientConfig::builder().with_root_certificates(roots);
+    let config = crypto::client_builder().with_root_certificates(roots);
     Ok(config.with_no_client_auth())
 }
 

@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use digest_io::IoWrapper;
 use dmq_api::client::{Client, ClientError, SnapshotDownload, SnapshotHead, trusting};
 use dmq_api::files::tokens::TokenFile;
 use sha2::{Digest as _, Sha256};
@@ -44,11 +45,11 @@ pub fn discard(file: &Path) -> Result<(), Error> {
 }
 
 pub(super) fn sha256(file: &Path) -> Result<String, Error> {
-    let mut hash = Sha256::new();
+    let mut hash = IoWrapper(Sha256::new());
     File::open(file)
         .and_then(|mut file| io::copy(&mut file, &mut hash))
         .map_err(at(file))?;
-    Ok(format!("{:x}", hash.finalize()))
+    Ok(hex::encode(hash.0.finalize()))
 }
 
 fn client(args: &SaveArgs) -> Result<Client, Error> {
@@ -126,10 +127,7 @@ mod tests {
     /// Saves a snapshot from a fake node that advertises the checksum of `whole` but sends `sent`.
     async fn save_from(dir: &Path, sent: &'static str) -> Result<(), Error> {
         let headers = [
-            (
-                "x-metadata-sha256",
-                format!("{:x}", Sha256::digest("whole")),
-            ),
+            ("x-metadata-sha256", hex::encode(Sha256::digest("whole"))),
             ("x-metadata-index", "7".to_owned()),
             ("x-metadata-term", "2".to_owned()),
             ("x-metadata-cluster-id", "dmq".to_owned()),

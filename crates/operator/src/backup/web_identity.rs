@@ -149,7 +149,7 @@ pub(super) async fn request_token(
         }
         issued => issued.doing(format!("requesting a token for ServiceAccount {name}"))?,
     };
-    Ok(issued.status.map(|status| status.token).unwrap_or_default())
+    Ok(issued.status.map_or_default(|status| status.token))
 }
 
 /// Whether `region` has the form of `us-east-1` or `us-gov-west-1`. Other names can select hosts

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use dmq_api::certificates::check_pair;
+use dmq_api::crypto;
 use dmq_api::rest::security::clean_pem;
 use dmq_crd::names::key;
 use jiff::Timestamp;
@@ -70,7 +71,8 @@ pub(crate) fn verify_client(
     authorities: &RootCertStore,
     at: UnixTime,
 ) -> Result<(), rustls::Error> {
-    let verifier = WebPkiClientVerifier::builder(Arc::new(authorities.clone())).build();
+    let roots = Arc::new(authorities.clone());
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots, crypto::provider()).build();
     let verifier = verifier.map_err(|error| rustls::Error::General(error.to_string()))?;
     verifier.verify_client_cert(leaf, intermediates, at)?;
     Ok(())

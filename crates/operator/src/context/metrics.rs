@@ -369,14 +369,9 @@ fn info(key: &Key, status: &DmqMetadataClusterStatus) -> Info {
         namespace: key.namespace.clone(),
         name: key.name.clone(),
         cluster_id: status.cluster_id.clone().unwrap_or_default(),
-        leader: leader
-            .map(|leader| leader.pod_name.clone())
-            .unwrap_or_default(),
-        term: status.term.map(|term| term.to_string()).unwrap_or_default(),
-        phase: status
-            .phase
-            .map(|phase| format!("{phase:?}"))
-            .unwrap_or_default(),
+        leader: leader.map_or_default(|leader| leader.pod_name.clone()),
+        term: status.term.map_or_default(|term| term.to_string()),
+        phase: status.phase.map_or_default(|phase| format!("{phase:?}")),
         version: status.version.clone().unwrap_or_default(),
     }
 }

@@ -67,7 +67,7 @@ pub(super) async fn read(client: &Client, wanted: NodeQuery) -> K8sNodes {
         let some = ListParams::default().limit(LISTED_MAX);
         let listed = api.list(&some).await;
         let listed = listed.inspect_err(|error| log_read_error("all", error));
-        listed.map(|listed| listed.items).unwrap_or_default()
+        listed.map_or_default(|listed| listed.items)
     };
     let (by_name, others) = tokio::join!(by_name, others);
     let others = others.into_iter().map(|node| (node.name_any(), Some(node)));

@@ -35,9 +35,9 @@ pub(super) fn summarise(observation: &Observation, port: &mut PortSecrets) -> Ka
     let trust = secrets.get(&names::kafka_trust(name)).ok();
     let published = secrets.get(&names::kafka(name)).ok();
     let mounted = secrets.get(&TlsPort::Kafka.mounted_name(name)).ok();
-    let signers = trust.map(signers).unwrap_or_default();
+    let signers = trust.map_or_default(signers);
     KafkaSecrets {
-        trusted: trust.map(expiries).unwrap_or_default(),
+        trusted: trust.map_or_default(expiries),
         signers: signers.into_iter().map(|(signer, _)| signer).collect(),
         given: given.and_then(Result::ok),
         published: published.and_then(published_bundle),

@@ -210,7 +210,7 @@ impl<'a> Reader<'a> {
         let about = ListParams::default().fields(&format!("regarding.uid={uid}"));
         let found = self.api::<Event>().list(&about).await;
         let found = found.inspect_err(|error| log_event_error(uid, error));
-        found.map(|found| found.items).unwrap_or_default()
+        found.map_or_default(|found| found.items)
     }
 
     /// Reads the create-once ConfigMaps. Each forced recovery adds a pair with the next number.

@@ -23,7 +23,7 @@ pub(super) async fn record(client: &Client, observed: &mut Observed) {
     for ((_, ordinal), claim) in &mut observed.claims {
         if let Some(name) = claim.volume.as_ref().filter(|_| pods.contains(ordinal)) {
             let found = volumes.get_opt(name).await.ok().flatten();
-            claim.tied_to = found.as_ref().map(pinned_values).unwrap_or_default();
+            claim.tied_to = found.as_ref().map_or_default(pinned_values);
         }
     }
 }

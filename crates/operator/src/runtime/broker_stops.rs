@@ -167,7 +167,7 @@ async fn update_secrets(
     let is_recording = cluster.request(annotation::KAFKA_PASSWORDS).is_some()
         && (observed.managed()).any(|it| !it.annotations().contains_key(annotation::CREDENTIALS));
     let is_fresh = (cached.as_ref()).is_some_and(|it| it.1.elapsed() < SECRETS_INTERVAL);
-    let (mut secrets, mut result) = (cached.map(|it| it.0).unwrap_or_default(), Ok(()));
+    let (mut secrets, mut result) = (cached.map_or_default(|it| it.0), Ok(()));
     if is_starting || is_recording || !is_fresh {
         let actor = BrokerActor::new(&context.client, cluster);
         // The cached ones stand if the Secrets cannot be read.

@@ -265,8 +265,7 @@ fn peers(world: &mut World, id: u32) {
         .node(id)
         .raft
         .as_ref()
-        .map(|raft| raft.status().peers)
-        .unwrap_or_default();
+        .map_or_default(|raft| raft.status().peers);
     for peer in status {
         let name = show::name(peer.member);
         let snapshot = if peer.in_snapshot { " in snapshot" } else { "" };

@@ -67,7 +67,7 @@ impl<'a> Planner<'a> {
         });
         let cluster = Cluster::new(brokers.collect());
         let ids = request.goal.brokers.iter().map(|id| id.0).collect();
-        let grown = own.map(|it| it.grown.as_slice()).unwrap_or_default();
+        let grown = own.map_or_default(|it| it.grown.as_slice());
         let mut planner = Self {
             image,
             sizes,

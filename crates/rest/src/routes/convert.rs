@@ -68,9 +68,7 @@ pub(crate) fn partition(partition: &Partition) -> PartitionResponse {
             LeaderRecovery::Recovered => RecoveryState::Recovered,
             LeaderRecovery::Recovering => RecoveryState::Recovering,
         },
-        adding_replicas: moving
-            .map(|moving| ids(&moving.adding()))
-            .unwrap_or_default(),
+        adding_replicas: moving.map_or_default(|moving| ids(&moving.adding())),
         removing_replicas: ids(&partition.removing()),
         eligible_leader_replicas: ids(partition.eligible_replicas()),
         last_known_leader_id: partition.last_known_leader().map(|leader| leader.0),

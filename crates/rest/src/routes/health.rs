@@ -110,7 +110,7 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
     app.metrics.controller.observe_jobs(&job_states);
     let held = status.held_brokers.len();
     let kafka = app.kafka.as_ref().filter(|_| status.is_leader());
-    let brokers = kafka.map(|it| (it.broker_progress)()).unwrap_or_default();
+    let brokers = kafka.map_or_default(|it| (it.broker_progress)());
     app.metrics.kafka.observe(&view.image, held, &brokers);
     let quarantines = view.image.quarantines().filter(|_| status.is_leader());
     let findings = app.health.findings.borrow().clone();

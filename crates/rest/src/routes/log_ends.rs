@@ -100,7 +100,7 @@ fn replicas(
     let chosen = ends.choose(image, partition).map(|choice| choice.broker);
     let replica = |id: BrokerId| {
         let (end, mut replica) = (ends.get(image, partition, id), ReplicaLogEnd::default());
-        replica.topic_name = topic.map(|it| it.name.to_string()).unwrap_or_default();
+        replica.topic_name = topic.map_or_default(|it| it.name.to_string());
         replica.partition_id = partition.partition_id.0;
         replica.broker_id = id.0;
         replica.last_epoch = end.and_then(|end| end.epoch).map(|epoch| epoch.0);

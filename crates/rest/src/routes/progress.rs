@@ -100,7 +100,7 @@ pub(super) fn describe(
     let topic = image.topic_by_id(partition.topic_id);
     let adding = partition.reassignment.as_ref().map(|it| it.adding());
     let mut row = MoveProgress::default();
-    row.topic_name = topic.map(|it| it.name.to_string()).unwrap_or_default();
+    row.topic_name = topic.map_or_default(|it| it.name.to_string());
     row.partition_id = partition.partition_id.0;
     row.adding_replicas = numbers(adding.unwrap_or_default());
     row.removing_replicas = numbers(partition.removing());

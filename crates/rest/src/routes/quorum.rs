@@ -153,7 +153,7 @@ fn node(status: &PublishedStatus, image: &Image, id: MemberId) -> Option<NodeRes
         supported_max: highest.0,
         registered,
         directory_id: Some(id.directory.0),
-        alarms: row.map(|row| row.alarms.clone()).unwrap_or_default(),
+        alarms: row.map_or_default(|row| row.alarms.clone()),
     })
 }
 

@@ -6,6 +6,7 @@ mod fixture;
 
 use std::time::{Duration, Instant, SystemTime};
 
+use dmq_api::crypto;
 use dmq_api::rest::header::{FORWARDED_BY, FORWARDED_FOR};
 use dmq_api::rest::security::fingerprint;
 use dmq_metadata::{ClusterId, Incarnation};
@@ -92,7 +93,9 @@ fn client_of(
 ) -> reqwest::Client {
     let files = files.config(true).files;
     let material = files.material(&files.read().unwrap()).unwrap();
-    let tls = ClientConfig::builder_with_protocol_versions(&[version])
+    let tls = ClientConfig::builder_with_provider(crypto::provider())
+        .with_protocol_versions(&[version])
+        .unwrap()
         .with_root_certificates(material.authorities);
     let tls = if presents_cert {
         tls.with_client_auth_cert(material.chain, material.key)

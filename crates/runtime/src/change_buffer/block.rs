@@ -119,7 +119,7 @@ fn encode(entries: &[Arc<ChangeRecord>]) -> Vec<u8> {
             let row = EncodedRow {
                 index: index.take(),
                 topic,
-                change: change.map(encode_change).unwrap_or_default(),
+                change: change.map_or_default(encode_change),
                 level,
             };
             bytes.extend(row.encode_length_delimited_to_vec());

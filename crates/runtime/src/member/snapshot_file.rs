@@ -128,6 +128,6 @@ mod tests {
             more += 1;
         }
         assert!(more > 2, "only {more} more chunks were read");
-        assert_eq!(format!("{:x}", found.finalize()), sha256);
+        assert_eq!(hex::encode(found.finalize()), sha256);
     }
 }

@@ -248,7 +248,7 @@ impl Activity {
         if !self.is_protected.load(Ordering::Acquire)
             && self
                 .protections
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, take)
+                .try_update(Ordering::Relaxed, Ordering::Relaxed, take)
                 .is_ok()
         {
             self.is_protected.store(true, Ordering::Release);

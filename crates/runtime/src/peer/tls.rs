@@ -36,7 +36,7 @@ impl PeerTls {
 
     /// Returns the TLS mode and the fingerprints of the certificates in use.
     pub fn report(&self) -> TlsResponse {
-        self.0.as_deref().map(PortTls::report).unwrap_or_default()
+        self.0.as_deref().map_or_default(PortTls::report)
     }
 
     /// Whether peers must use TLS.

@@ -65,8 +65,8 @@ fn rows(moving: Vec<PartitionStatus>, progress: &Progress) -> Vec<Row> {
         let (topic, partition) = (status.row.topic_name.as_str(), &status.row.partition);
         let own = by_key.get(&(topic, partition.partition_id));
         Row {
-            waiting_for: own.map(|it| it.waiting_for.clone()).unwrap_or_default(),
-            copy: own.map(|it| it.copy).unwrap_or_default(),
+            waiting_for: own.map_or_default(|it| it.waiting_for.clone()),
+            copy: own.map_or_default(|it| it.copy),
             age_ms: own.map(|it| it.age_ms),
             status,
         }

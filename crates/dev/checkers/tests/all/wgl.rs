@@ -310,8 +310,8 @@ fn corrupt(rng: &mut Rng, events: &mut [E], values: u8) {
     let event = &mut events[at];
     match rng.below(4) {
         0 => {
-            event.response = Some(Value(value))
-                .filter(|_| event.call == Read)
+            event.response = (event.call == Read)
+                .then_some(Value(value))
                 .or(event.response);
         }
         1 => {

@@ -66,8 +66,7 @@ impl Options {
         });
         let seconds = self
             .seconds
-            .map(|seconds| format!(" --seconds {seconds}"))
-            .unwrap_or_default();
+            .map_or_default(|seconds| format!(" --seconds {seconds}"));
         format!(
             "cargo xtask chaos --seed {} --nodes {} --store {store}{faults}{seconds}",
             self.seed, self.nodes

@@ -158,7 +158,7 @@ impl Pair {
         let mut kinds = [in_errors, in_state, in_fields].into_iter();
         for mut difference in kinds.find(|found| !found.is_empty()).unwrap_or_default() {
             let sent = self.kraft.sent();
-            let access = caller.map(|it| it.explain(&before[0])).unwrap_or_default();
+            let access = caller.map_or_default(|it| it.explain(&before[0]));
             difference.example = format!("{place}: {}\n{sent}{access}", difference.example);
             self.report.add(difference);
         }

@@ -161,7 +161,7 @@ impl Task {
         }
         let run = &Uuid::new_v4().simple().to_string()[..8];
         let mut partition = self.reload().await;
-        for count in 0_u64.. {
+        for count in 0_u64..=u64::MAX {
             let name = format!("{topic}-{run}-{}-{}", self.number, count / 4);
             let result = self.write(count, &name, partition.as_mut()).await;
             let result = result.inspect_err(|error| self.meter.record_error(error));

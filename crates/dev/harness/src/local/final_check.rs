@@ -89,10 +89,7 @@ async fn read_final(rest: &Rest) -> anyhow::Result<FinalState> {
 async fn topic_names(rest: &Rest) -> anyhow::Result<Vec<String>> {
     let mut names: Vec<String> = Vec::new();
     loop {
-        let after = names
-            .last()
-            .map(|last| format!("&after={last}"))
-            .unwrap_or_default();
+        let after = names.last().map_or_default(|last| format!("&after={last}"));
         let path = format!("/topics?consistency=linearizable&limit={PAGE}{after}");
         let page: TopicList = rest.get(&path).await?.success()?.body()?;
         names.extend(page.topics.into_iter().map(|topic| topic.topic_name));

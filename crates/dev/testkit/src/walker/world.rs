@@ -233,7 +233,7 @@ impl World {
         let busy = !member.writes.is_empty();
         if let Some(from) = write.truncate_from {
             let id = member.config.id;
-            let term = member.raft.as_ref().map(Raft::term).unwrap_or_default();
+            let term = member.raft.as_ref().map_or_default(Raft::term);
             self.ghost.truncates(id, term, from, &member.memory);
             let led = member.role == Role::Leader && term == before.term;
             assert!(

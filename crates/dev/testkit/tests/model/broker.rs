@@ -125,7 +125,7 @@ impl Broker {
     pub(crate) fn advance(&mut self, own: Id, min_isr: u32) -> Option<Log> {
         let leadership = self.leadership.as_mut()?;
         let before = leadership.high_watermark;
-        let requested = self.request.map(|it| it.isr).unwrap_or_default();
+        let requested = self.request.map_or_default(|it| it.isr);
         let awaited = (leadership.isr | requested) - Set::only(own);
         if leadership.isr.len() >= min_isr.min(leadership.replicas.len()) {
             let ends = awaited

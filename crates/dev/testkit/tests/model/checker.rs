@@ -171,7 +171,7 @@ fn trace(path: Path<World, Action>) -> String {
     for (world, action) in path.into_vec() {
         let (row, acknowledged) = (world.quorum.row, world.ledger.acknowledged);
         let logs = world.brokers.map(|broker| broker.log);
-        let action = action.map(|it| format!("{it:?}")).unwrap_or_default();
+        let action = action.map_or_default(|it| format!("{it:?}"));
         let line = format!("logs {logs:?}, acknowledged {acknowledged:?}, {row:?}");
         writeln!(text, "    {line}\n{action}").expect("a string has room");
     }

@@ -15,10 +15,9 @@ const WINDOWS: &str = "x86_64-pc-windows-msvc";
 
 /// Type-checks everything that `cargo run`, `cargo test` and `cargo xtask` compile.
 pub(super) fn macos() -> anyhow::Result<Verdict> {
-    let rustc = match tools::rustc_for(MACOS) {
-        Ok(binary) => binary,
-        Err(error) => return Ok(Verdict::NotRun(format!("{error:#}"))),
-    };
+    if let Err(error) = tools::add_rust_target(MACOS) {
+        return Ok(Verdict::NotRun(format!("{error:#}")));
+    }
     let metadata = metadata()?;
     // With a directory of its own, the check does not block the suites' builds.
     let dir = metadata.target_directory.join("macos");
@@ -27,7 +26,6 @@ pub(super) fn macos() -> anyhow::Result<Verdict> {
     for package in metadata.workspace_default_packages() {
         check.arg(format!("--package={}", package.name));
     }
-    check.env("RUSTC", rustc);
     // Nothing is linked, so the C sources need neither a compiler nor Apple's SDK.
     for tool in ["CC", "AR"] {
         check.env(format!("{tool}_{}", MACOS.replace('-', "_")), "true");

@@ -63,8 +63,7 @@ pub(super) fn is_segment(name: &str) -> bool {
 
 pub(super) fn name_of(path: &Path) -> std::borrow::Cow<'_, str> {
     path.file_name()
-        .map(|name| name.to_string_lossy())
-        .unwrap_or_default()
+        .map_or_default(|name| name.to_string_lossy())
 }
 
 impl FaultKind {

@@ -65,7 +65,7 @@ fn large_outage_is_grouped_and_still_found_by_each_topic() {
         message.ends_with("are back online after up to 5 s"),
         "{message}"
     );
-    assert!(reloaded(&cluster.image) == cluster.image);
+    assert!(reloaded(&cluster.image) == cluster.image, "images differ");
 }
 
 #[test]

@@ -144,7 +144,7 @@ impl Builder {
         past: &PastCopies,
     ) -> Result<(), Rejection> {
         let put = |undo: Undo| Change::PutProperty(Arc::new(undo.row()));
-        for (id, lowering) in backup.map(min_isr::lowerings).unwrap_or_default() {
+        for (id, lowering) in backup.map_or_default(min_isr::lowerings) {
             let topic = self.image.topic_by_id(id);
             if topic.is_some_and(|topic| lowering.is_in_effect(topic)) {
                 self.image.update(&[put(Undo::MinIsr(lowering))])?;

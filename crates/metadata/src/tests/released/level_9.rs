@@ -449,5 +449,6 @@ fn level_9_history_matches_the_release() {
 
     let mut reader = snapshot::Reader::new();
     snapshot::write(&run.cluster.image, |piece| reader.push(piece)).unwrap();
-    assert!(reader.finish().unwrap() == run.cluster.image);
+    let loaded = reader.finish().unwrap();
+    assert!(loaded == run.cluster.image, "images differ");
 }

@@ -193,7 +193,7 @@ pub(super) fn converge(world: &mut World, log: &mut Log) -> Result<(), String> {
         }
         latest = Some(plan);
     }
-    let report = latest.map(|plan| plan.report).unwrap_or_default();
+    let report = latest.map_or_default(|plan| plan.report);
     Err(format!(
         "did not converge: {report:?}, operation {:?}",
         world

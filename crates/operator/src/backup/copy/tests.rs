@@ -22,7 +22,7 @@ fn file() -> Vec<u8> {
 async fn download(sha256: Option<String>) -> SnapshotDownload {
     let handler = async move || {
         let mut headers = HeaderMap::new();
-        let hash = sha256.unwrap_or_else(|| format!("{:x}", Sha256::digest(file())));
+        let hash = sha256.unwrap_or_else(|| hex::encode(Sha256::digest(file())));
         for (name, value) in [
             (header::METADATA_SHA256, hash.as_str()),
             (header::METADATA_INDEX, "42"),

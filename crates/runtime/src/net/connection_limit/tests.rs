@@ -114,6 +114,7 @@ fn closed_connections_do_not_accumulate() {
 #[test]
 fn closed_connection_does_not_keep_its_task_alive() {
     struct Task;
+    #[expect(clippy::manual_noop_waker, reason = "the test counts its references")]
     impl Wake for Task {
         fn wake(self: Arc<Self>) {}
     }

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use dmq_api::certificates::describe;
+use dmq_api::crypto;
 use dmq_metadata::ClusterId;
 use dmq_raft::NodeId;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -21,7 +22,7 @@ const NAMES_SHOWN: usize = 3;
 pub(crate) struct MemberVerifier {
     authorities: Arc<RootCertStore>,
     client_verifier: Arc<dyn ClientCertVerifier>,
-    provider: CryptoProvider,
+    provider: Arc<CryptoProvider>,
     /// This node's own certificate, which other nodes may share. It is accepted without a trusted
     /// issuer.
     own: Option<CertificateDer<'static>>,
@@ -60,11 +61,14 @@ pub fn nodes_named(
 impl MemberVerifier {
     /// Creates a verifier that trusts the given CAs.
     pub(crate) fn new(authorities: Arc<RootCertStore>) -> Result<Self, String> {
-        let client_verifier = WebPkiClientVerifier::builder(Arc::clone(&authorities));
+        let client_verifier = WebPkiClientVerifier::builder_with_provider(
+            Arc::clone(&authorities),
+            crypto::provider(),
+        );
         Ok(Self {
             authorities,
             client_verifier: client_verifier.build().map_err(|error| error.to_string())?,
-            provider: ring::default_provider(),
+            provider: crypto::provider(),
             own: None,
         })
     }

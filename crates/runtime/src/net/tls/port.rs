@@ -4,9 +4,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use dmq_api::crypto;
 use dmq_api::rest::security::{TlsMode, TlsResponse, fingerprint};
 use rustls::client::Resumption;
-use rustls::crypto::ring;
 use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -206,7 +206,9 @@ pub(crate) fn server_config(
     client_verifier: Arc<dyn ClientCertVerifier>,
     protocols: &[&[u8]],
 ) -> Arc<ServerConfig> {
-    let mut config = ServerConfig::builder()
+    let mut config = ServerConfig::builder_with_provider(crypto::provider())
+        .with_safe_default_protocol_versions()
+        .expect("ring should support TLS 1.2 and 1.3")
         .with_client_cert_verifier(client_verifier)
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -233,7 +235,7 @@ impl TlsFiles {
         protocols: &[&[u8]],
     ) -> Result<Arc<ServerConfig>, TlsFileError> {
         let (chain, key) = (material.chain.clone(), material.key.clone_key());
-        let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
+        let key = CertifiedKey::from_der(chain, key, &crypto::provider());
         let key = key.map_err(|error| self.unfit(&error))?;
         Ok(server_config(key, client_verifier, protocols))
     }
@@ -245,7 +247,7 @@ impl TlsFiles {
         members: MemberVerifier,
         own: Option<&Material>,
     ) -> Result<ClientConfig, TlsFileError> {
-        let client_config = ClientConfig::builder()
+        let client_config = crypto::client_builder()
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(members));
         let mut client_config = match own {

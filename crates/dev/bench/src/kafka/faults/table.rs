@@ -36,7 +36,7 @@ pub(super) struct FaultResult {
 impl FaultResult {
     /// Returns what the table has no room for, or hides in a median.
     pub(super) fn details(&self) -> String {
-        let stall = self.impacts.first().map(|it| it.stall).unwrap_or_default();
+        let stall = self.impacts.first().map_or_default(|it| it.stall);
         let mut lines = vec![format!(
             "acks=all stalled for {:.1} s, {} records read back",
             stall.as_secs_f64(),

@@ -50,8 +50,7 @@ impl World {
     /// included.
     pub(in crate::plan::tests) fn voting(&self) -> Vec<i32> {
         self.config()
-            .map(|config| ordinals(&config.voters))
-            .unwrap_or_default()
+            .map_or_default(|config| ordinals(&config.voters))
     }
 
     /// Returns the ordinals of the voters, including the outgoing ones during a joint change.

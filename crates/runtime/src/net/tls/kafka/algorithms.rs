@@ -3,10 +3,11 @@
 
 use std::sync::LazyLock;
 
+use dmq_api::crypto;
 use p521::ecdsa::signature::hazmat::PrehashVerifier as _;
 use p521::ecdsa::{Signature, VerifyingKey};
 use rustls::SignatureScheme;
-use rustls::crypto::{WebPkiSupportedAlgorithms, ring};
+use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{
     AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer,
     alg_id,
@@ -28,7 +29,7 @@ static P521_SHA384: P521 = P521(alg_id::ECDSA_SHA384, hash::<Sha384>);
 static P521_SHA512: P521 = P521(alg_id::ECDSA_SHA512, hash::<Sha512>);
 
 pub(super) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
-    let base = ring::default_provider().signature_verification_algorithms;
+    let base = crypto::provider().signature_verification_algorithms;
     let with = |known: &[Algorithm], added: &[Algorithm]| -> &'static [Algorithm] {
         [known, added].concat().leak()
     };

@@ -4,9 +4,10 @@ use std::io;
 use std::sync::Arc;
 
 use dmq_api::certificates::{PairError, describe};
+use dmq_api::crypto;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{Resumption, WebPkiServerVerifier};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ClientConfig, Error, RootCertStore};
 
@@ -17,7 +18,7 @@ use crate::net::tls::{MemberVerifier, TlsFileError};
 
 /// Reads the files, and blocks while it does.
 pub(crate) fn load(tls: &BrokerTls) -> Result<ClientConfig, TlsFileError> {
-    let builder = ClientConfig::builder().dangerous();
+    let builder = crypto::client_builder().dangerous();
     let builder = builder.with_custom_certificate_verifier(verifier(tls)?);
     let mut config = match &tls.identity {
         Some((certificate, key)) => builder.with_client_cert_resolver(identity(certificate, key)?),
@@ -66,7 +67,7 @@ fn verifier(tls: &BrokerTls) -> Result<Arc<dyn ServerCertVerifier>, TlsFileError
     }
     let provider = Arc::new(CryptoProvider {
         signature_verification_algorithms: *ALGORITHMS,
-        ..ring::default_provider()
+        ..CryptoProvider::clone(&crypto::provider())
     });
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
     Ok(verifier.map_err(|error| file.unusable(error))?)

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use dmq_api::certificates::PairError;
+use dmq_api::crypto;
 use p521::pkcs8::PrivateKeyInfoRef;
 use p521::pkcs8::der::{Decode as _, Encode as _};
 use rcgen::{
@@ -225,7 +226,10 @@ fn client_must_have_the_key_of_its_certificate() {
     let node = issue("node", &root, |params| params.is_ca = IsCa::NoCa);
     let client = issue("client", &root, |_| {});
     let verifier = ClientVerifier::new(&chain_of(&[&root]), true).unwrap();
-    let server = ServerConfig::builder().with_client_cert_verifier(Arc::new(verifier));
+    let server = ServerConfig::builder_with_provider(crypto::provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_client_cert_verifier(Arc::new(verifier));
     let server = server.with_single_cert(chain_of(&[&node]), key_of(&node));
     let server = Arc::new(server.unwrap());
     let mut roots = RootCertStore::empty();
@@ -234,7 +238,9 @@ fn client_must_have_the_key_of_its_certificate() {
         let handshake = |owner: &Authority| {
             let key = certified_key(&chain_of(&[owner]), &key_of(owner)).unwrap();
             let key = SingleCertAndKey::from(CertifiedKey::new(chain_of(&[&client]), key.key));
-            let config = ClientConfig::builder_with_protocol_versions(&[version])
+            let config = ClientConfig::builder_with_provider(crypto::provider())
+                .with_protocol_versions(&[version])
+                .unwrap()
                 .with_root_certificates(roots.clone())
                 .with_client_cert_resolver(Arc::new(key));
             let name = "localhost".try_into().unwrap();

@@ -5,9 +5,10 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use dmq_api::crypto;
 use pkix_path::{SignatureVerifier, TrustAnchor, ValidationPolicy};
 use rustls::client::danger::HandshakeSignatureValid;
-use rustls::crypto::{CryptoProvider, ring, verify_tls13_signature_with_raw_key};
+use rustls::crypto::{CryptoProvider, verify_tls13_signature_with_raw_key};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -92,7 +93,7 @@ impl ClientVerifier {
         let all = Roots::new(&trusted)?;
         let provider = Arc::new(CryptoProvider {
             signature_verification_algorithms: *ALGORITHMS,
-            ..ring::default_provider()
+            ..CryptoProvider::clone(&crypto::provider())
         });
         let builder = WebPkiClientVerifier::builder_with_provider(Arc::clone(&all.store), provider);
         let webpki = builder.build();

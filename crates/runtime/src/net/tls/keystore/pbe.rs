@@ -5,10 +5,10 @@ use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyInit, KeyIvInit};
 use der::asn1::AnyRef;
 use der::{Tag, Tagged};
 use pbkdf2::hmac::{EagerHash, Hmac, Mac};
-use pbkdf2::sha2::{Sha224, Sha256, Sha384, Sha512, Sha512_224, Sha512_256};
 use ring::aead::{self, Aad, LessSafeKey, Nonce, UnboundKey};
 use rustls::pki_types::PrivateKeyDer;
 use sha1::Sha1;
+use sha2::{Sha224, Sha256, Sha384, Sha512, Sha512_224, Sha512_256};
 
 use super::asn1::{ReadError, Result, fields, items, octets, sequence, typed};
 
