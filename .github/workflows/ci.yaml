@@ -25,6 +25,7 @@ jobs:
           fetch-depth: 0
       - id: cache
         uses: ./.github/actions/cache
+      - uses: ./.github/actions/toolchains
       - uses: ./.github/actions/micromamba
       - name: Lint and run unprivileged suites
         run: bash .ci/run --without conformance --without chaos --without image --without kube --without e2e
@@ -78,6 +79,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/cache
+      - uses: ./.github/actions/toolchains
       # Network namespaces, nftables and mounts require root. PATH and HOME are preserved to keep
       # the runner's toolchain.
       - name: Run chaos tests (root)

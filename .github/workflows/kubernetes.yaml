@@ -25,6 +25,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/cache
+      - uses: ./.github/actions/toolchains
       # These tools are preinstalled on the runner. Log their versions for bug reports.
       - name: Print tool versions
         run: kind version && docker version && kubectl version --client && helm version

@@ -21,6 +21,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 0
       - uses: ./.github/actions/cache
+      - uses: ./.github/actions/toolchains
       - uses: ./.github/actions/micromamba
       - name: Run suites that need neither root nor Kubernetes
         run: cargo xtask test --verbose --all --without kafka --without conformance --without chaos --without image --without kube --without e2e
@@ -47,6 +48,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 0
       - uses: ./.github/actions/cache
+      - uses: ./.github/actions/toolchains
       - name: Run the tests with real Kafka brokers (root)
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --verbose kafka
   # Fails once Kafka has a release with something that we lack. That does not hold up ours.
@@ -62,6 +64,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 0
       - uses: ./.github/actions/cache
+      - uses: ./.github/actions/toolchains
       - name: Run the tests with the latest release of Kafka (root)
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --verbose kafka
   conformance:
@@ -75,6 +78,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/cache
+      - uses: ./.github/actions/toolchains
       - name: Run Kafka's own tests (root)
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --verbose conformance
   # Builds the release and earlier ones, and then runs every test in turn on one cluster.
@@ -87,6 +91,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 0
       - uses: ./.github/actions/cache
+      - uses: ./.github/actions/toolchains
       - name: Test the release binaries on Kubernetes
         run: cargo xtask test --verbose kube e2e --provider kind
   dockerfile:

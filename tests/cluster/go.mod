@@ -1,8 +1,9 @@
 // The Kubernetes that the end-to-end tests run on, built from published modules.
 // The tool lines name what `cargo xtask cluster` builds. Only `network-policies` is ours.
+// Kubernetes has the minor version that conda-forge provides, and the other modules must fit it.
 module dmq.io/tests/cluster
 
-go 1.24.0
+go 1.27.0
 
 tool (
 	dmq.io/tests/cluster/network-policies

@@ -15,7 +15,8 @@ fast=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC)
 digest=$(cat "$source"/*/*.java "$source/classes.txt" "$DMQ_TEST_KAFKA_TESTS/pom.xml" | sha256sum)
 build=$output/build-${digest:0:12}
 if [ ! -e "$build/complete" ]; then
-    javac "${fast[@]/#/-J}" -proc:none -cp "$jars" -d "$build" "$source"/*/*.java
+    javac "${fast[@]/#/-J}" --release 25 -proc:none -cp "$jars" \
+        -d "$build" "$source"/*/*.java
     java "${fast[@]}" -cp "$build:$jars" swap.Patches "$source/classes.txt" "$build"
     touch "$build/complete"
 fi

@@ -4,32 +4,26 @@
 // "User:" and the name, "no rule", or the exception.
 
 import com.fasterxml.jackson.databind.ObjectMapper;
-import java.io.File;
-import java.io.IOException;
-import java.nio.charset.StandardCharsets;
-import java.util.Arrays;
 import org.apache.kafka.common.security.ssl.SslPrincipalMapper;
 
-public class MapPrincipals {
-    public static void main(String[] arguments) throws IOException {
-        ObjectMapper json = new ObjectMapper();
-        String[][] cases = json.readValue(new File(arguments[0]), String[][].class);
-        Object[] results = Arrays.stream(cases)
-            .map(words -> Arrays.stream(words).skip(1).map(it -> map(words[0], it)).toArray())
-            .toArray();
-        json.writeValue(new File(arguments[1]), results);
-    }
+void main(String[] arguments) throws IOException {
+    ObjectMapper json = new ObjectMapper();
+    String[][] cases = json.readValue(new File(arguments[0]), String[][].class);
+    Object[] results = Arrays.stream(cases)
+        .map(words -> Arrays.stream(words).skip(1).map(it -> map(words[0], it)).toArray())
+        .toArray();
+    json.writeValue(new File(arguments[1]), results);
+}
 
-    static String map(String rules, String subject) {
-        String result;
-        try {
-            result = "User:" + SslPrincipalMapper.fromRules(rules).getName(subject);
-        } catch (SslPrincipalMapper.NoMatchingRule error) {
-            result = "no rule";
-        } catch (IOException | RuntimeException error) {
-            result = error.toString();
-        }
-        // Replaces half a surrogate pair, which Rust's strings cannot hold.
-        return new String(result.getBytes(StandardCharsets.UTF_8), StandardCharsets.UTF_8);
+String map(String rules, String subject) {
+    String result;
+    try {
+        result = "User:" + SslPrincipalMapper.fromRules(rules).getName(subject);
+    } catch (SslPrincipalMapper.NoMatchingRule _) {
+        result = "no rule";
+    } catch (IOException | RuntimeException error) {
+        result = error.toString();
     }
+    // Replaces half a surrogate pair, which Rust's strings cannot hold.
+    return new String(result.getBytes(StandardCharsets.UTF_8), StandardCharsets.UTF_8);
 }

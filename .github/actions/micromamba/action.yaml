@@ -1,4 +1,4 @@
-# MinIO and the linters come from conda-forge. The runner already has Node.js, for Azurite.
+# MinIO and the linters come from conda-forge.
 name: micromamba
 description: Installs micromamba with the runner's conda, and adds it to PATH
 runs:

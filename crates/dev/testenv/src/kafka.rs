@@ -16,6 +16,7 @@ pub const NEWEST: &str = include_str!("../../../kafka/KAFKA_VERSION").trim_ascii
 /// Replaces [`NEWEST`] in the `kafka` suite, with a version or with `latest`.
 const RELEASE_VARIABLE: &str = "DMQ_TEST_KAFKA_RELEASE";
 
+const JDK: (&str, &str) = ("javac", "openjdk-25-jdk-headless");
 const SCRIPT: &str = include_str!("kafka.sh");
 const TESTS_SCRIPT: &str = include_str!("kafka_tests.sh");
 
@@ -37,7 +38,7 @@ pub fn distributions() -> anyhow::Result<[(&'static str, PathBuf); 2]> {
 /// Returns the highest version in Maven Central. Maven's own `RELEASE` is the one published last,
 /// which may be a patch for an older line.
 fn latest_release() -> anyhow::Result<String> {
-    apt::provide(&[("javac", "default-jdk-headless"), ("mvn", "maven")])?;
+    apt::provide(&[JDK, ("mvn", "maven")])?;
     let dir = tempfile::tempdir()?;
     let project = format!(
         "<project><modelVersion>4.0.0</modelVersion>
@@ -65,7 +66,7 @@ fn latest_release() -> anyhow::Result<String> {
 /// Returns a directory with the jars of this version in `libs`, and a class data archive for them
 /// in `classes.jsa`. Installs a JDK if there is none.
 pub fn install(version: &str) -> anyhow::Result<PathBuf> {
-    apt::provide(&[("javac", "default-jdk-headless")])?;
+    apt::provide(&[JDK])?;
     let dir = workspace::cache()?.join("kafka").join(version);
     let home = install_once(&dir, |home| {
         apt::provide(&[("mvn", "maven")])?;
@@ -77,14 +78,14 @@ pub fn install(version: &str) -> anyhow::Result<PathBuf> {
         process::step(&format!("installing Apache Kafka {version}"), command)
     });
     home.with_context(|| {
-        format!("failed to install Kafka {version}, which requires Java 17 or later and Maven")
+        format!("failed to install Kafka {version}, which requires Java 25 and Maven")
     })
 }
 
 /// Returns a directory with the integration tests that the newest version has published, and the
 /// jars that they need. Installs a JDK if there is none.
 pub fn integration_tests() -> anyhow::Result<PathBuf> {
-    apt::provide(&[("javac", "default-jdk-headless")])?;
+    apt::provide(&[JDK])?;
     let dir = workspace::cache()?.join("kafka-tests").join(NEWEST);
     let home = install_once(&dir, |home| {
         apt::provide(&[("mvn", "maven")])?;

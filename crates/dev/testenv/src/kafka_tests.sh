@@ -37,9 +37,9 @@ cat > pom.xml <<END
 $(kafka "" kafka_2.13 kafka-tools kafka-test-common-{runtime,internal-api})
 $(kafka test kafka_2.13 kafka-tools kafka-group-coordinator "${shared[@]}")
 $(kafka test-fixtures "${shared[@]}")
-$(dependency org.mockito mockito-junit-jupiter 5.20.0)
-$(dependency org.javassist javassist 3.30.2-GA)
-$(dependency org.bouncycastle bcpkix-jdk18on 1.80)
+$(dependency org.mockito mockito-junit-jupiter 5.24.0)
+$(dependency org.javassist javassist 3.33.0-GA)
+$(dependency org.bouncycastle bcpkix-jdk18on 1.87)
 $(dependency org.apache.logging.log4j log4j-slf4j-impl 2.25.5)
 $(kerberos)
 </dependencies>

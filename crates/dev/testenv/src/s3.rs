@@ -14,8 +14,7 @@ use crate::{conda, process, workspace};
 const BINARY: &str = "gofakes3";
 const PACKAGE: &str = "github.com/johannesboyne/gofakes3/cmd/gofakes3";
 const MINIO: &str = "2025.01.20.14.49.07";
-/// The last version that runs on Node.js 20.
-const AZURITE: &str = "3.35.0";
+const AZURITE: &str = "3.38.0";
 
 /// Installs all stores, and returns the environment variable and the binary of each.
 pub fn servers() -> anyhow::Result<[(&'static str, PathBuf); 3]> {
@@ -48,7 +47,7 @@ pub fn server() -> anyhow::Result<PathBuf> {
             .env("CGO_ENABLED", "0")
             .env("GOBIN", &building);
         process::step("building the test S3 server", command)
-            .context("failed to build the test S3 server, which requires Go 1.24 or newer")?;
+            .context("failed to build the test S3 server, which requires Go 1.27")?;
         fs::rename(building.join(BINARY), &binary)?;
     }
     Ok(binary)
@@ -70,7 +69,7 @@ fn azurite() -> anyhow::Result<PathBuf> {
         command.arg(format!("azurite@{AZURITE}"));
         process::run(command)
     });
-    let prefix = prefix.context("failed to install Azurite, which requires Node.js 20 and npm")?;
+    let prefix = prefix.context("failed to install Azurite, which requires Node.js 26 and npm")?;
     Ok(prefix.join("node_modules/.bin/azurite-blob"))
 }
 

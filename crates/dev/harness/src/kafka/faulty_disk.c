@@ -14,7 +14,7 @@
 
 // Any other value of the control word is a delay in milliseconds.
 enum { HUNG = -1, HUNG_EXCEPT_METADATA = -2, HUNG_METADATA = -3 };
-enum { POLL_MS = 10 };
+constexpr int POLL_MS = 10;
 
 static struct {
     volatile int32_t fault;
@@ -22,11 +22,11 @@ static struct {
     char prefix[];
 } *control;
 
-__attribute__((constructor)) static void map_control(void) {
+[[gnu::constructor]] static void map_control() {
     const char *path = getenv("DMQ_DISK_CONTROL");
     if (!path) abort();
     int fd = open(path, O_RDWR);
-    void *mapped = mmap(NULL, sizeof *control + PATH_MAX, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    void *mapped = mmap(nullptr, sizeof *control + PATH_MAX, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (mapped == MAP_FAILED) abort();
     close(fd);
     control = mapped;
@@ -34,14 +34,14 @@ __attribute__((constructor)) static void map_control(void) {
 
 static void wait_for_disk(int fd) {
     if (!control || !control->fault) return;
-    char link[32], path[PATH_MAX] = {0};
+    char link[32], path[PATH_MAX] = {};
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     if (readlink(link, path, sizeof path - 1) < 0) return;
     if (strncmp(path, control->prefix, strlen(control->prefix)) != 0) return;
-    int is_metadata = strstr(path, "/__cluster_metadata-") != NULL;
+    bool is_metadata = strstr(path, "/__cluster_metadata-") != nullptr;
     for (int64_t waited = 0;; waited += POLL_MS) {
         int32_t fault = control->fault;
-        int is_hung = fault == HUNG || fault == (is_metadata ? HUNG_METADATA : HUNG_EXCEPT_METADATA);
+        bool is_hung = fault == HUNG || fault == (is_metadata ? HUNG_METADATA : HUNG_EXCEPT_METADATA);
         if (!is_hung && waited >= fault) return;
         control->has_waited = 1;
         usleep(POLL_MS * 1000);

@@ -42,7 +42,15 @@ impl FaultyDisk {
         fs::create_dir_all(dir)?;
         let (library, control) = (dir.join("faulty-disk.so"), dir.join("faulty-disk.control"));
         let output = format!("-o{}", library.display());
-        let arguments = ["-shared", "-fPIC", &output, "-xc", "-", "-ldl"];
+        let arguments = [
+            "-std=gnu23",
+            "-shared",
+            "-fPIC",
+            &output,
+            "-xc",
+            "-",
+            "-ldl",
+        ];
         shell::feed("cc", &arguments, include_str!("faulty_disk.c"))?;
         fs::write(&control, 0_i32.to_ne_bytes())?;
         let disk = Self { library, control };

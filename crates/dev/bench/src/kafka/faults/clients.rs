@@ -41,6 +41,7 @@ pub(super) fn compile(kafka: &Distribution, dir: &Path) -> anyhow::Result<()> {
     let mut javac = Command::new("javac");
     javac.args([
         "-J-XX:TieredStopAtLevel=1",
+        "--release=25",
         "-proc:none",
         "Clients.java",
         "-cp",
@@ -48,7 +49,7 @@ pub(super) fn compile(kafka: &Distribution, dir: &Path) -> anyhow::Result<()> {
     javac.arg(kafka.home().join("libs/*")).current_dir(dir);
     fs::write(dir.join("producer.c"), include_str!("producer.c"))?;
     let mut cc = Command::new("cc");
-    cc.args(["producer.c", "-oproducer", "-lrdkafka"])
+    cc.args(["-std=gnu23", "producer.c", "-oproducer", "-lrdkafka"])
         .current_dir(dir);
     for mut compiler in [javac, cc] {
         let status = compiler

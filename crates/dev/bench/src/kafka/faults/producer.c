@@ -10,9 +10,9 @@
 
 // It sends a request for each partition, which a broker handles in turn. At a higher rate, they
 // would queue up on a slow machine even without a fault.
-enum { TICK_MS = 1000, DRAIN_MS = 35000 };
+constexpr int TICK_MS = 1000, DRAIN_MS = 35000;
 
-static long long now(void) {
+static long long now() {
     struct timespec time;
     clock_gettime(CLOCK_REALTIME, &time);
     return time.tv_sec * 1000LL + time.tv_nsec / 1000000;
@@ -22,7 +22,7 @@ static void log_event(const char *event, const char *record, int length) {
     printf("%lld %s %.*s\n", now(), event, length, record);
 }
 
-static void delivered(rd_kafka_t *producer, const rd_kafka_message_t *message, void *unused) {
+static void delivered(rd_kafka_t *, const rd_kafka_message_t *message, void *) {
     if (message->err) fprintf(stderr, "%s\n", rd_kafka_err2str(message->err));
     else log_event("acked", message->payload, message->len);
 }
@@ -31,15 +31,15 @@ int main(int count, char **arguments) {
     char error[512], record[64], input;
     rd_kafka_conf_t *config = rd_kafka_conf_new();
     rd_kafka_conf_set_dr_msg_cb(config, delivered);
-    rd_kafka_t *producer = NULL;
+    rd_kafka_t *producer = nullptr;
     if (!rd_kafka_conf_set(config, "bootstrap.servers", arguments[1], error, sizeof error))
         producer = rd_kafka_new(RD_KAFKA_PRODUCER, config, error, sizeof error);
     if (!producer) {
         fprintf(stderr, "%s\n", error);
         return 1;
     }
-    rd_kafka_topic_t *topic = rd_kafka_topic_new(producer, arguments[2], NULL);
-    for (int is_idle = 0;;) {
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(producer, arguments[2], nullptr);
+    for (bool is_idle = false;;) {
         long long tick = (now() / TICK_MS + 1) * TICK_MS;
         for (long long left; (left = tick - now()) > 0;) rd_kafka_poll(producer, left);
         if (poll(&(struct pollfd){STDIN_FILENO, POLLIN}, 1, 0) > 0) {
@@ -49,7 +49,7 @@ int main(int count, char **arguments) {
         for (int partition = 0; !is_idle && partition < atoi(arguments[3]); partition++) {
             int length = snprintf(record, sizeof record, "librdkafka %d %lld", partition, tick);
             log_event("sent", record, length);
-            if (rd_kafka_produce(topic, partition, RD_KAFKA_MSG_F_COPY, record, length, NULL, 0, NULL))
+            if (rd_kafka_produce(topic, partition, RD_KAFKA_MSG_F_COPY, record, length, nullptr, 0, nullptr))
                 fprintf(stderr, "%s\n", rd_kafka_err2str(rd_kafka_last_error()));
         }
         fflush(stdout);
