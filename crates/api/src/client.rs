@@ -130,8 +130,8 @@ impl Client {
     /// # Errors
     /// [`ClientError::InvalidToken`] if the token is not a valid header value.
     pub fn with_token(mut self, token: &str) -> Result<Self, ClientError> {
-        let mut value = HeaderValue::from_str(&format!("Bearer {}", token.trim()))
-            .map_err(|_| ClientError::InvalidToken)?;
+        let bytes = format!("Bearer {}", token.trim()).into_bytes();
+        let mut value = HeaderValue::try_from(bytes).map_err(|_| ClientError::InvalidToken)?;
         value.set_sensitive(true);
         self.token = Some(value);
         Ok(self)

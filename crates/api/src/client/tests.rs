@@ -242,6 +242,15 @@ async fn unreachable_node_is_skipped() {
     assert!(node.seen()[0].contains("authorization: bearer secret\r\n"));
 }
 
+#[tokio::test]
+async fn token_may_have_characters_outside_ascii() {
+    let node = ScriptedNode::start(vec![response(200, &Vec::<u8>::new())]).await;
+    let client = Client::new([node.url.clone()]).unwrap();
+    let client = client.with_token("größe").unwrap();
+    client.read::<Vec<u8>>("/brokers").await.unwrap();
+    assert!(node.seen()[0].contains("authorization: bearer größe\r\n"));
+}
+
 /// On a busy machine the deadline may interrupt the last attempt, making the last error a timeout.
 /// The test then retries with a longer deadline.
 #[tokio::test]

@@ -106,8 +106,7 @@ pub(crate) struct Write {
 
 /// Checks that an idempotency key is a valid ASCII header value. The node validates the rest.
 fn key(text: &str) -> Result<HeaderValue, &'static str> {
-    let header = HeaderValue::from_str(text).ok().filter(|_| text.is_ascii());
-    header.ok_or("only visible ASCII characters are allowed")
+    HeaderValue::from_str(text).map_err(|_| "only visible ASCII characters are allowed")
 }
 
 impl Command {
