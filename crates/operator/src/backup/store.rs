@@ -324,6 +324,8 @@ fn google(
     let store = GoogleCloudStorageBuilder::new()
         .with_bucket_name(&gcs.bucket)
         .with_service_account_key(values.text("key.json"))
+        // Bulk deletes use the JSON API, and a proxy or emulator may serve only the XML API.
+        .with_disable_bulk_delete(true)
         .with_retry(retry())
         .with_http_connector(transport)
         .build();
