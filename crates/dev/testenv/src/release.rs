@@ -7,8 +7,8 @@ use std::process::Command;
 
 use anyhow::Context as _;
 
-use crate::process;
-use crate::workspace::{SERVER_BINARY, cache, cargo, root};
+use crate::workspace::{SERVER_BINARY, cache, root};
+use crate::{apt, process};
 
 /// A package and the name of its binary.
 type Binary = (&'static str, &'static str);
@@ -98,6 +98,12 @@ impl Release {
         if !self.binaries.iter().all(is_cached) {
             let sources = directory.join("sources");
             self.extract(&root(), &sources)?;
+            // Without `rustup`, the host's only toolchain has to do.
+            if apt::find("rustup").is_some() {
+                let mut install = in_release("rustup", &sources);
+                install.args(["toolchain", "install", "--no-self-update"]);
+                process::step("installing the release's Rust toolchain", install)?;
+            }
             let title = format!("building release {}", self.short_commit());
             process::step(&title, build(&sources, self.binaries))?;
             for (_, name) in self.binaries {
@@ -143,9 +149,9 @@ impl Release {
 /// Returns the build command. It does not optimise, because upgrade tests mostly wait for disks and
 /// elections.
 fn build(sources: &Path, binaries: &[Binary]) -> Command {
-    let target = sources.join("target");
+    let mut build = in_release("cargo", sources);
     // The `crash-points` feature lets tests use small log segments.
-    let mut build = cargo(&["build", "--locked", "--features=dmq-log/crash-points"]);
+    build.args(["build", "--locked", "--features=dmq-log/crash-points"]);
     for (package, _) in binaries {
         build.args(["--package", package]);
     }
@@ -157,8 +163,19 @@ fn build(sources: &Path, binaries: &[Binary]) -> Command {
     ]);
     // The release's profile optimises some crates by name, which only these flags override.
     build.env("RUSTFLAGS", "-Copt-level=0 -Ccodegen-units=16");
-    build.current_dir(sources).env("CARGO_TARGET_DIR", &target);
+    build.env("CARGO_TARGET_DIR", sources.join("target"));
     build
+}
+
+/// Returns a command for which `rustup` selects the release's own toolchain. Another one could
+/// change what the release does, for example through its version of Unicode.
+fn in_release(program: &str, sources: &Path) -> Command {
+    let mut command = Command::new(program);
+    command.current_dir(sources);
+    for variable in ["CARGO", "RUSTC", "RUSTUP_TOOLCHAIN"] {
+        command.env_remove(variable);
+    }
+    command
 }
 
 #[cfg(test)]
