@@ -16,7 +16,6 @@ pub const NEWEST: &str = include_str!("../../../kafka/KAFKA_VERSION").trim_ascii
 /// Replaces [`NEWEST`] in the `kafka` suite, with a version or with `latest`.
 const RELEASE_VARIABLE: &str = "DMQ_TEST_KAFKA_RELEASE";
 
-const JDK: (&str, &str) = ("javac", "openjdk-25-jdk-headless");
 const SCRIPT: &str = include_str!("kafka.sh");
 const TESTS_SCRIPT: &str = include_str!("kafka_tests.sh");
 
@@ -38,7 +37,8 @@ pub fn distributions() -> anyhow::Result<[(&'static str, PathBuf); 2]> {
 /// Returns the highest version in Maven Central. Maven's own `RELEASE` is the one published last,
 /// which may be a patch for an older line.
 fn latest_release() -> anyhow::Result<String> {
-    apt::provide(&[JDK, ("mvn", "maven")])?;
+    provide_jdk()?;
+    apt::provide(&[("mvn", "maven")])?;
     let dir = tempfile::tempdir()?;
     let project = format!(
         "<project><modelVersion>4.0.0</modelVersion>
@@ -66,7 +66,7 @@ fn latest_release() -> anyhow::Result<String> {
 /// Returns a directory with the jars of this version in `libs`, and a class data archive for them
 /// in `classes.jsa`. Installs a JDK if there is none.
 pub fn install(version: &str) -> anyhow::Result<PathBuf> {
-    apt::provide(&[JDK])?;
+    provide_jdk()?;
     let dir = workspace::cache()?.join("kafka").join(version);
     let home = install_once(&dir, |home| {
         apt::provide(&[("mvn", "maven")])?;
@@ -85,7 +85,7 @@ pub fn install(version: &str) -> anyhow::Result<PathBuf> {
 /// Returns a directory with the integration tests that the newest version has published, and the
 /// jars that they need. Installs a JDK if there is none.
 pub fn integration_tests() -> anyhow::Result<PathBuf> {
-    apt::provide(&[JDK])?;
+    provide_jdk()?;
     let dir = workspace::cache()?.join("kafka-tests").join(NEWEST);
     let home = install_once(&dir, |home| {
         apt::provide(&[("mvn", "maven")])?;
@@ -95,4 +95,14 @@ pub fn integration_tests() -> anyhow::Result<PathBuf> {
         process::step(&format!("installing the tests of Kafka {NEWEST}"), command)
     });
     home.context("failed to install Kafka's tests, which requires Maven")
+}
+
+/// Installs a JDK if there is none, and rejects one that is too old for the tests' Java sources.
+fn provide_jdk() -> anyhow::Result<()> {
+    let provided = apt::provide(&[("javac", "openjdk-25-jdk-headless")]).and_then(|()| {
+        let mut javac = Command::new("javac");
+        javac.args(["--release=25", "--version"]);
+        process::output(javac).map(drop)
+    });
+    provided.context("the tests require JDK 25 or later on the PATH")
 }
