@@ -11,6 +11,7 @@ use crate::go::go;
 use crate::workspace::{cache, cargo};
 use crate::{apt, conda, process};
 
+// A tool that conda-forge has is pinned to the newest version there.
 const ACTIONLINT: &str = "1.7.12";
 const CARGO_DENY: &str = "0.19.0";
 const HELM: &str = "4.2.0";

@@ -194,3 +194,21 @@ pub fn texts(patterns: &[&str]) -> anyhow::Result<Vec<(String, String)>> {
     let text = |file: String| Some((file.clone(), fs::read_to_string(root().join(file)).ok()?));
     Ok(files(patterns)?.into_iter().filter_map(text).collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The script knows a test binary by its directory, which Cargo may change.
+    #[test]
+    fn runner_raises_the_open_file_limit_of_test_binaries() {
+        let probe = std::env::current_exe().unwrap().with_file_name("sh");
+        let script = r#"ln -sf /bin/sh "$1" && ulimit -S -n 256 &&
+            .cargo/runner.sh "$1" -c 'echo "$(ulimit -S -n) $RUST_TEST_THREADS"'"#;
+        let mut shell = Command::new("sh");
+        shell.args(["-c", script, "sh"]).arg(probe);
+        shell.current_dir(root()).env_remove("RUST_TEST_THREADS");
+        let printed = process::output(shell).unwrap();
+        assert!(matches!(printed.trim(), "4096" | "256 4"), "{printed}");
+    }
+}

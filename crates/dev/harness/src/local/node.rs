@@ -19,18 +19,10 @@ pub fn server_binary() -> anyhow::Result<PathBuf> {
         return Ok(path.into());
     }
     let program = std::env::current_exe()?;
-    // The test binary is in `<target>/<profile>/deps/`.
-    let dir = program
-        .ancestors()
-        .nth(2)
-        .context("failed to locate the target directory")?;
-    let binary = dir.join("dmq-metadata");
-    ensure!(
-        binary.exists(),
-        "{} is not built; run the tests with `cargo xtask test`",
-        binary.display()
-    );
-    Ok(binary)
+    // The test binary is somewhere below `<target>/<profile>`.
+    let mut candidates = program.ancestors().map(|dir| dir.join("dmq-metadata"));
+    let binary = candidates.find(|binary| binary.is_file());
+    binary.context("dmq-metadata is not built; run the tests with `cargo xtask test`")
 }
 
 /// Where a node runs when it is isolated from the host.

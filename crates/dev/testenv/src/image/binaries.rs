@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -86,19 +85,15 @@ pub fn is_static(binary: &[u8]) -> bool {
     head.starts_with(b"\x7fELF") && !head.windows(4).any(|name| name == b"/ld-")
 }
 
-/// Removes a binary and its hard link in `deps`, so that cargo relinks it.
+/// Removes a binary and the hard link in cargo's build directory, so that cargo relinks it.
 fn remove_with_hard_links(path: &Path) -> anyhow::Result<()> {
-    let wanted = fs::metadata(path)?;
     let dir = path
         .parent()
         .context("the binary has no parent directory")?;
-    for entry in fs::read_dir(dir.join("deps"))? {
-        let entry = entry?;
-        if entry.metadata().is_ok_and(|it| it.ino() == wanted.ino()) {
-            fs::remove_file(entry.path())?;
-        }
-    }
-    Ok(fs::remove_file(path)?)
+    let mut find = Command::new("find");
+    find.arg(dir).args(["-ignore_readdir_race", "-samefile"]);
+    find.arg(path).arg("-delete");
+    output(find).map(drop)
 }
 
 #[cfg(all(test, target_os = "linux"))]

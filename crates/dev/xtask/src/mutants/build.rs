@@ -4,16 +4,15 @@
 //! `rustc.sh` wrapper then points the compiler at mutated copies in the target directory.
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use cargo_metadata::{Package, Target};
 
 use super::mutant::{Mutant, Sources};
 use super::test_binary::TestBinary;
-use crate::process;
 use crate::workspace::{artifacts, cargo, metadata, output_dir, write_wrapper};
 
 /// The compiler wrapper that Cargo invokes.
@@ -85,15 +84,30 @@ pub(super) fn binaries(
 fn isolated_target_directory(directory: &Path, profile: &str) -> anyhow::Result<PathBuf> {
     let (theirs, target) = (output_dir(profile)?, directory.join("target"));
     let mine = target.join(theirs.file_name().unwrap_or_default());
-    fs::create_dir_all(&mine)?;
-    // Cargo modifies fingerprints in place, so copy them instead of linking.
-    for (how, part) in [("-aln", "build"), ("-aln", "deps"), ("-an", ".fingerprint")] {
-        let mut copy = Command::new("cp");
-        copy.arg(how).arg(theirs.join(part)).arg(&mine);
-        // If linking fails, Cargo simply rebuilds everything.
-        drop(process::run(copy));
-    }
+    // If this fails, Cargo simply compiles what is missing.
+    drop(seed(&theirs.join("build"), &mine.join("build")));
     Ok(target)
+}
+
+/// Adds the files that `target` lacks. Cargo modifies fingerprints in place, so those are copied,
+/// and the others linked.
+fn seed(source: &Path, target: &Path) -> io::Result<()> {
+    fs::create_dir_all(target)?;
+    for entry in fs::read_dir(source)? {
+        let entry = entry?;
+        let (from, to) = (entry.path(), target.join(entry.file_name()));
+        if entry.file_type()?.is_dir() {
+            seed(&from, &to)?;
+        } else if to.symlink_metadata().is_err() {
+            if source.ends_with("fingerprint") {
+                fs::copy(&from, &to)?;
+                File::open(&to)?.set_modified(entry.metadata()?.modified()?)?;
+            } else {
+                fs::hard_link(&from, &to)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Names a test binary: `raft/scenarios` for an integration test, `raft/lib` for unit tests, or
@@ -134,7 +148,26 @@ fn mirror(directory: &Path, sources: &Sources) -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::MetadataExt as _;
+
     use super::*;
+
+    /// Uses this test's own files, so that it notices when Cargo changes its layout.
+    #[test]
+    fn fingerprints_are_copied_and_outputs_linked() {
+        let binary = std::env::current_exe().unwrap();
+        let unit = binary.ancestors().nth(2).unwrap();
+        let copy = tempfile::tempdir_in(unit.parent().unwrap()).unwrap();
+        seed(unit, copy.path()).unwrap();
+        let compare = |file: &Path| {
+            let copied = copy.path().join(file.strip_prefix(unit).unwrap());
+            let [theirs, mine] = [file, &copied].map(|it| it.metadata().unwrap());
+            assert_eq!(theirs.modified().unwrap(), mine.modified().unwrap());
+            theirs.ino() == mine.ino()
+        };
+        assert!(compare(&binary));
+        assert!(!compare(&unit.join("fingerprint/invoked.timestamp")));
+    }
 
     /// This ensures that a second run compiles nothing, and that a moved file leaves no stale copy.
     #[test]
