@@ -5,10 +5,10 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail};
-use cargo_metadata::{DepKindInfo, DependencyKind, Metadata, Package, PackageId};
+use cargo_metadata::{DepKindInfo, DependencyKind, Metadata, MetadataCommand, Package, PackageId};
 
 use super::{Verdict, cycles, verdict};
-use crate::workspace::{dir, metadata, root};
+use crate::workspace::{dir, root};
 
 const BEGIN: &str = "<!-- layers:begin -->";
 const END: &str = "<!-- layers:end -->";
@@ -118,7 +118,13 @@ fn words(cell: &str) -> BTreeSet<String> {
 }
 
 fn members() -> anyhow::Result<Vec<Member>> {
-    let metadata = metadata()?;
+    // What a library would link on another platform, such as WebAssembly, does not count.
+    let platforms = ["x86_64-unknown-linux-gnu", "aarch64-apple-darwin"];
+    let metadata = MetadataCommand::new()
+        .current_dir(root())
+        .other_options(platforms.map(|it| format!("--filter-platform={it}")))
+        .exec()
+        .context("cargo metadata failed")?;
     let packages = metadata.workspace_packages();
     let directories: BTreeMap<&str, &str> = packages
         .iter()
