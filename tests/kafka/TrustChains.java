@@ -1,6 +1,9 @@
 // Prints whether the trust manager that Kafka uses by default accepts each PEM file as a client's
 // chain. The truststore is trusted.pem.
 
+import java.security.cert.CertificateException;
+import java.security.cert.X509Certificate;
+
 void main(String[] files) throws Exception {
     KeyStore store = KeyStore.getInstance("PKCS12");
     store.load(null, null);
