@@ -10,7 +10,8 @@
 
 // It sends a request for each partition, which a broker handles in turn. At a higher rate, they
 // would queue up on a slow machine even without a fault.
-constexpr int TICK_MS = 1000, DRAIN_MS = 35000;
+constexpr int TICK_MS = 1000;
+constexpr int DRAIN_MS = 35000;
 
 static long long now() {
     struct timespec time;
