@@ -1,4 +1,4 @@
-//! Selects the cryptography for every TLS config.
+//! Selects the cryptography for the TLS configs that we build. kube and sqlx build their own.
 
 use std::sync::{Arc, LazyLock};
 

@@ -48,6 +48,7 @@ impl Error {
                 kube::Error::Api(status) if status.is_forbidden() => "forbidden",
                 kube::Error::Api(status) if status.is_invalid() => "invalid",
                 kube::Error::Api(_) => "kubernetes-refused",
+                kube::Error::BuildRequest(_) => "invalid",
                 _ => "kubernetes-unreachable",
             },
             Self::Node { .. } => "node",
@@ -71,6 +72,7 @@ impl Error {
                     && !self.is_conflict()
                     && !is_quota_error(status)
             }
+            Self::Kube { source, .. } => matches!(source, kube::Error::BuildRequest(_)),
             Self::CreateOnce(_) | Self::Unusable(_) => true,
             _ => false,
         }
@@ -184,6 +186,16 @@ mod tests {
         }
         let wrong = api_error(422, "Invalid", &field("spec.template"));
         assert!(!wrong.is_conflict() && wrong.is_permanent());
+    }
+
+    #[test]
+    fn name_that_cannot_be_requested_is_a_permanent_error() {
+        let secrets = kube::core::Request::new("/api/v1/namespaces/shop/secrets");
+        let request = secrets.get("shop/login", &kube::api::GetParams::default());
+        let result = request.map_err(kube::Error::BuildRequest);
+        let error = result.doing("reading Secret shop/login").unwrap_err();
+        assert!(error.is_permanent(), "{error}");
+        assert_eq!(error.reason(), "invalid");
     }
 
     /// These values are labels of `dmq_operator_reconcile_errors_total`, which alerts match on.

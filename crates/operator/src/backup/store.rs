@@ -15,6 +15,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, ResourceExt as _};
 use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
+use object_store::client::{HttpError, HttpErrorKind};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _, RetryConfig};
@@ -148,13 +149,23 @@ impl BackupTarget {
             NotFound { .. } | PermissionDenied { .. } | Unauthenticated { .. } => {
                 Error::Unusable(text)
             }
+            _ if is_invalid_request(error) => Error::Unusable(format!(
+                "{text}; check the destination's bucket, region and endpoint"
+            )),
             _ => Error::Interrupted(text),
         }
     }
 }
 
-/// Turns a panic into an error. `object_store` panics on some invalid hostnames and responses, and
-/// one namespace's destination must not crash the operator for all of them.
+/// Whether the client could not even build the request.
+fn is_invalid_request(error: &(dyn std::error::Error + 'static)) -> bool {
+    std::iter::successors(Some(error), |error| error.source())
+        .filter_map(|error| error.downcast_ref::<HttpError>())
+        .any(|error| error.kind() == HttpErrorKind::InvalidRequest)
+}
+
+/// Turns a panic into an error. `object_store` panics on some invalid responses, and one
+/// namespace's destination must not crash the operator for all of them.
 pub(super) async fn catch_panic<T>(
     work: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
@@ -264,11 +275,12 @@ fn amazon(
 }
 
 fn amazon_builder(s3: &S3, values: &Values<'_>) -> Result<AmazonS3Builder, Error> {
-    // These values are sent in headers, and the client would panic on an invalid one.
+    // These values are sent in headers, and the client's error would not name the invalid one.
     for key in ["accessKeyId", "sessionToken"] {
-        if values.text(key).contains(char::is_control) {
+        if (values.text(key)).contains(|it: char| it.is_control() || !it.is_ascii()) {
             return Err(Error::Unusable(format!(
-                "{key} contains a line break or another control character; store it as one line"
+                "{key} contains a line break or another character that is not printable ASCII; \
+                 store it as one line"
             )));
         }
     }
@@ -306,7 +318,6 @@ pub(super) fn region(s3: &S3) -> &str {
 }
 
 /// Rejects an endpoint that passes the CRD's rules but is not a URL, such as one with port 99999.
-/// The S3 client would panic on it.
 fn checked(kind: &str, endpoint: String) -> Result<String, Error> {
     match reqwest::Url::parse(&endpoint) {
         Ok(_) => Ok(endpoint),

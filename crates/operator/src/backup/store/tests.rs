@@ -212,9 +212,22 @@ async fn credentials_never_fall_back_to_instance_metadata() {
 }
 
 #[tokio::test]
-async fn credential_with_a_line_break_is_rejected() {
+async fn credential_that_no_header_can_hold_is_rejected() {
     for key in ["accessKeyId", "sessionToken"] {
-        let error = open(&s3(), Some(&[KEYS[0], KEYS[1], (key, "two\nlines")])).unwrap_err();
-        assert!(error.starts_with(&format!("{key} contains")), "{error}");
+        for value in ["two\nlines", "“quoted”"] {
+            let error = open(&s3(), Some(&[KEYS[0], KEYS[1], (key, value)])).unwrap_err();
+            assert!(error.starts_with(&format!("{key} contains")), "{error}");
+        }
     }
+}
+
+#[tokio::test]
+async fn request_that_cannot_be_built_is_not_retried() {
+    let mut destination = s3();
+    destination["s3"]["bucket"] = json!("two words");
+    destination["s3"]["endpoint"] = json!("http://127.0.0.1:1");
+    let target = open(&destination, Some(&KEYS)).unwrap();
+    let error = target.delete().await.unwrap_err();
+    assert!(error.is_permanent(), "{error}");
+    assert!(error.to_string().contains("bucket, region"), "{error}");
 }
