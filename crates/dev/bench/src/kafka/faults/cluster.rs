@@ -179,14 +179,12 @@ impl<'a> Cluster<'a> {
 
     /// Returns the log line of each quarantine since the last reset.
     pub(super) fn quarantines(&self) -> anyhow::Result<Vec<String>> {
-        let is_quarantine = |line: &&str| {
-            line.contains("changed a broker's quarantine") && line.contains("QUARANTINED")
-        };
         let mut lines = Vec::new();
         for (server, &start) in self.controllers.servers.iter().zip(&self.log_starts) {
             let log = std::fs::read(&server.log)?;
             let log = String::from_utf8_lossy(&log[start..]);
-            lines.extend(log.lines().filter(is_quarantine).map(str::to_owned));
+            let starts = log.lines().filter(|line| starts_quarantine(line));
+            lines.extend(starts.map(str::to_owned));
         }
         Ok(lines)
     }
@@ -278,6 +276,13 @@ fn is_normal(partition: &MetadataResponsePartition, running: &[BrokerId]) -> boo
     is_in_sync(partition, running) && preferred == Some(&partition.leader_id)
 }
 
+/// The second step of a quarantine, which moves the transaction coordinators, has no reason.
+fn starts_quarantine(line: &str) -> bool {
+    line.contains("changed a broker's quarantine")
+        && line.contains("QUARANTINED")
+        && !line.contains(r#"reason="""#)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -297,5 +302,12 @@ mod tests {
         assert!(!check(1, &[1, 0], &[0, 1, 2]));
         assert!(!check(0, &[0], &[0, 1, 2]));
         assert!(!check(-1, &[], &[2]));
+    }
+
+    #[test]
+    fn quarantine_in_two_steps_counts_once() {
+        let line = r#"INFO changed a broker's quarantine broker=0 stage="QUARANTINED" reason="#;
+        assert!(starts_quarantine(&format!(r#"{line}"stalled" strikes=0"#)));
+        assert!(!starts_quarantine(&format!(r#"{line}"" strikes=0"#)));
     }
 }
