@@ -67,7 +67,8 @@ pub(super) enum Need {
     CertManager,
     /// kstatus, with which Flux and Helm judge whether a resource is ready.
     Kstatus,
-    /// kind, a Docker daemon and a node image. With `--provider kind`, the tests use the host's.
+    /// The demo's binaries, kind, a Docker daemon and a node image. With `--provider kind`, the
+    /// tests use the host's kind and Docker.
     Kind,
     /// Builds the images with the optimised production binaries.
     ReleaseBuild,

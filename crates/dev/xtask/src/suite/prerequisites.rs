@@ -9,6 +9,7 @@ use super::definition::{Need, Suite};
 use super::{Options, memory, selection};
 use crate::cluster::{self, Provider, RunningCluster};
 use crate::release::Release;
+use crate::workspace::{SERVER_BINARY, TEST_PROFILE};
 use crate::{apt, chaos, image, process, s3, workspace};
 
 /// Environment variables for a suite's tests.
@@ -193,10 +194,7 @@ fn satisfy(
         Need::CertManager => cluster::addons::cert_manager().map(|(name, it)| path(name, it))?,
         Need::Kstatus => cluster::addons::kstatus().map(|(name, it)| path(name, it))?,
         Need::Images => image::for_tests(images)?,
-        Need::Kind => match provider {
-            Provider::Local => cluster::offline_kind()?,
-            Provider::Kind => Environment::new(),
-        },
+        Need::Kind => demo(images, provider)?,
         Need::Publishing => {
             apt::provide(&[("skopeo", "skopeo")])?;
             path("DMQ_TEST_REGISTRY_BIN", dmq_testenv::tools::registry()?)
@@ -215,6 +213,18 @@ fn satisfy(
         // Variables are set per cluster, and the release build only affects the images.
         Need::Kubernetes | Need::ReleaseBuild => Environment::new(),
     })
+}
+
+fn demo(images: image::Contents, provider: Provider) -> anyhow::Result<Environment> {
+    // The demo uses the test build, which release images do not provide. Its tests print nothing
+    // while it runs, so they would seem to hang if it had to compile.
+    if images.release {
+        workspace::build(TEST_PROFILE, &[SERVER_BINARY, "dmqctl", "dmq-operator"])?;
+    }
+    match provider {
+        Provider::Local => cluster::offline_kind(),
+        Provider::Kind => Ok(Environment::new()),
+    }
 }
 
 fn postgres() -> anyhow::Result<PathBuf> {
