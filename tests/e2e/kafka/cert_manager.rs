@@ -53,7 +53,11 @@ fn cluster_outlives_its_first_certificates_and_cas() -> anyhow::Result<()> {
         wait_until_after(&mut kafka, first_expiry)?;
         // Open connections would hide a certificate that is no longer accepted.
         delete_controller(&kafka)?;
-        kafka.plugin("topics create after --replica-assignment 0,1,2")?;
+        // The brokers' certificate is due again at this time, so one of them may be restarting.
+        until("a topic is created on every broker", || {
+            let create = "topics create after --replica-assignment 0,1,2";
+            kafka.plugin(create).map(Some)
+        })?;
         kafka.run(&["produce", "after", "a b c d e f"])?;
         ensure!(kafka.run(&["consume", "after", "read_uncommitted"])? == "a b c d e f");
         kafka.run(&["load-progress"])?;
