@@ -55,7 +55,7 @@ fn cluster_outlives_its_first_certificates_and_cas() -> anyhow::Result<()> {
         delete_controller(&kafka)?;
         // The brokers' certificate is due again at this time, so one of them may be restarting.
         until("a topic is created on every broker", || {
-            let create = "topics create after --replica-assignment 0,1,2";
+            let create = "topics create after --replica-assignment 0,1,2 --if-not-exists";
             kafka.plugin(create).map(Some)
         })?;
         kafka.run(&["produce", "after", "a b c d e f"])?;
