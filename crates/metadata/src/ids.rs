@@ -119,7 +119,7 @@ impl FeatureLevel {
     /// The lowest quorum feature level that this version supports.
     pub const MIN: Self = Self(1);
     /// The highest level that this version supports.
-    pub const MAX: Self = Self(10);
+    pub const MAX: Self = Self(11);
     /// The level that adds reassignments, config changes, batches, transactions and controlled
     /// shutdown.
     pub const CONTROLLER_WORK: Self = Self(4);
