@@ -1,6 +1,7 @@
 //! Checks that a long history at a released feature level produces the same states as that release,
 //! because a quorum at that level can contain members of both versions.
 
+mod level_10;
 mod level_8;
 mod level_9;
 

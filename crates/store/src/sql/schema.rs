@@ -157,5 +157,17 @@ mod tests {
             checksum(include_str!("../../migrations/postgres/0004_events.sql")),
             "f469aadb24e1c583e7b6d0f195904ae127c4c8ad31a050e336d5f6d07a2bc9486e0c3db0aeb6f84a9b6130c7c1854177"
         );
+        assert_eq!(
+            checksum(include_str!(
+                "../../migrations/sqlite/0005_isr_departures.sql"
+            )),
+            "d556b748a79d1d52e29a989a6ba67e38689433572e22796b18cc63b64b38c5028449956836d5d9dc9863baee083a0e73"
+        );
+        assert_eq!(
+            checksum(include_str!(
+                "../../migrations/postgres/0005_isr_departures.sql"
+            )),
+            "cf9689b6c3131ea684ce0d11608f38b180377a5a7789bdabaf9eac992b122e87293e27a723de8738ef21f66e683b7c31"
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! The histories of feature levels 9 and 10, which have every kind of event. The hash covers all
+//! The history of feature level 9, which has every kind of event. The hash covers all
 //! of an event but its message. If it changes, the change needs a new feature level.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,6 @@ use crate::tests::fixtures::{
 };
 use crate::tests::generators::one_of;
 use crate::tests::security::{acl, alter_acls, alter_scram, credential, set_quota, user};
-use crate::tests::tokens;
 use crate::throttle::{LISTS, RATES};
 use crate::{
     AppId, Batch, BrokerId, Change, Command, ConfigAction, CreatePartitions, DeleteGroup,
@@ -26,7 +25,7 @@ use crate::{
 };
 
 /// The kinds of level 9. Later levels have more, so this is not `EventKind::ALL`.
-const KINDS: &str = "\
+pub(super) const KINDS: &str = "\
     TOPIC_CREATED PARTITIONS_ADDED TOPIC_DELETED GROUP_DELETED CONFIG_CHANGED CONFIG_OVERRIDDEN \
     SECRET_CHANGED THROTTLE_CHANGED BROKER_REGISTERED BROKER_UPDATED BROKER_SHUTTING_DOWN \
     BROKER_FENCED BROKER_UNFENCED BROKER_UNREGISTERED BROKER_CORDONED BROKER_DEMOTED \
@@ -82,18 +81,18 @@ const FLOOD_EVENTS: usize = 4_200;
 const ELECTED_TOPICS_MAX: usize = 10;
 
 /// Applies entries, and keeps track of what they have covered.
-struct Run {
-    cluster: Cluster,
+pub(super) struct Run {
+    pub(super) cluster: Cluster,
     /// Combines the hashes that members compare after each entry.
-    mixed: u128,
+    pub(super) mixed: u128,
     /// The evidence of every event, by kind.
-    evidence: BTreeMap<&'static str, BTreeSet<String>>,
+    pub(super) evidence: BTreeMap<&'static str, BTreeSet<String>>,
     /// How often the cases occurred that have no kind of event to themselves.
     cases: BTreeMap<&'static str, usize>,
 }
 
 impl Run {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self {
             cluster: Cluster::at_level(FeatureLevel(8)),
             mixed: 0,
@@ -103,13 +102,13 @@ impl Run {
     }
 
     #[track_caller]
-    fn expect(&mut self, command: Command) {
+    pub(super) fn expect(&mut self, command: Command) {
         let envelope = self.cluster.envelope(command);
         assert!(self.apply(&envelope), "rejected: {:?}", envelope.command);
     }
 
     /// Returns whether the entry was accepted.
-    fn apply(&mut self, envelope: &Envelope) -> bool {
+    pub(super) fn apply(&mut self, envelope: &Envelope) -> bool {
         let case = offline_case(&self.cluster, &envelope.command);
         let applied = self.cluster.apply(envelope);
         let rows = &applied.changes.rows;
@@ -131,7 +130,7 @@ impl Run {
     }
 
     /// Runs what can happen only once, or only before there are brokers.
-    fn set_up(&mut self, level: FeatureLevel) {
+    pub(super) fn set_up(&mut self, level: FeatureLevel) {
         self.expect(Command::SetFeatureLevel(level));
         let flags = || vec![flag("tiered")];
         for (on, off) in [(flags(), Vec::new()), (Vec::new(), flags())] {
@@ -208,7 +207,7 @@ impl Run {
     }
 }
 
-fn batch(commands: impl IntoIterator<Item = Command>) -> Command {
+pub(super) fn batch(commands: impl IntoIterator<Item = Command>) -> Command {
     let operation = |command| match command {
         Command::AlterConfigs(alter) => Operation::AlterConfigs(alter),
         Command::AlterReassignment(alter) => Operation::AlterReassignment(alter),
@@ -345,7 +344,7 @@ fn any_offline_reassignment(cluster: &Cluster, topic: &str, rng: &mut Rng) -> Op
 }
 
 /// Adds a sender, a time, and the controller's evidence for one subject.
-fn any_envelope(cluster: &Cluster, rng: &mut Rng) -> Envelope {
+pub(super) fn any_envelope(cluster: &Cluster, rng: &mut Rng) -> Envelope {
     let mut envelope = cluster.envelope(any_command(cluster, rng));
     envelope.principal = Principal::parse(one_of(rng, &["controller", "User:ann"])).unwrap();
     envelope.wall_clock = WallTime(envelope.wall_clock.0 + i64::from(below(rng, 1_000)));
@@ -364,7 +363,7 @@ fn any_envelope(cluster: &Cluster, rng: &mut Rng) -> Envelope {
     envelope
 }
 
-fn run_at(level: FeatureLevel) -> Run {
+pub(super) fn run_at(level: FeatureLevel) -> Run {
     let mut run = Run::new();
     run.set_up(level);
     run.run_rare_entries();
@@ -378,53 +377,6 @@ fn run_at(level: FeatureLevel) -> Run {
         run.apply(&envelope);
     }
     run
-}
-
-#[test]
-fn level_10_history_is_frozen() {
-    let mut run = run_at(FeatureLevel(10));
-    // Enough topics for their outage and their config changes to be grouped.
-    let names: Vec<String> = (0..800).map(|number| format!("m{number}")).collect();
-    let mut registration = kafka_broker(BROKERS + 1);
-    registration.kafka.as_mut().unwrap().features[0].max = KAFKA_4_3;
-    run.expect(Command::RegisterBroker(registration));
-    let session = run.cluster.session(BROKERS + 1);
-    run.expect(Command::UnfenceBroker(session));
-    for name in &names {
-        run.expect(assigned(name, &[&[BROKERS + 1]]));
-    }
-    let changes = |name: &String| {
-        let mut alter = configure(name, ConfigAction::Set, "retention.ms", "1");
-        alter
-            .edits
-            .push(fixtures::edit(ConfigAction::Set, "flush.ms", "2"));
-        Command::AlterConfigs(alter)
-    };
-    run.expect(batch(names.iter().map(changes)));
-    run.expect(Command::FenceBroker(session));
-    run.expect(Command::UnfenceBroker(session));
-    for id in ["a", "b"] {
-        run.expect(Command::CreateToken(tokens::token(id, i64::MAX)));
-    }
-    run.expect(tokens::set_expiry("a", Some(1)));
-    run.expect(tokens::set_expiry("b", None));
-    for kind in [EventKind::StateRebuilt, EventKind::JobInterrupted] {
-        run.expect(Command::RecordEvent(RecordEvent {
-            kind,
-            subject: EventSubject::Cluster,
-            message: "happened".to_owned(),
-        }));
-    }
-
-    let is_missing = |kind: &&EventKind| !run.evidence.contains_key(kind.as_str());
-    let missing: Vec<_> = EventKind::ALL.iter().filter(is_missing).collect();
-    assert!(missing.is_empty(), "{missing:?}");
-    let merged = r#"flush.ms: null -> "2", retention.ms: null -> "1""#;
-    assert!(run.evidence["CONFIG_CHANGED"].contains(merged));
-    assert_eq!(
-        run.mixed,
-        158_068_735_242_178_236_373_625_086_451_799_973_298
-    );
 }
 
 #[test]
