@@ -494,6 +494,12 @@ fn release_6_values_render_the_same_names_and_immutable_fields() {
     compare_with_release(6);
 }
 
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
+fn release_7_values_render_the_same_names_and_immutable_fields() {
+    compare_with_release(7);
+}
+
 fn compare_with_release(number: u8) {
     let golden = checkout().join(format!("tests/golden/release-{number}"));
     let directory = tempfile::tempdir().unwrap();

@@ -17,7 +17,7 @@
 //! ```sh
 //! cargo build --profile long --package dmq-node --package dmq-ctl
 //! DMQ_TEST_KAFKA_OLDEST=/opt/kafka-4.0.2 DMQ_TEST_KAFKA_NEWEST=/opt/kafka-4.4.0 \
-//!   DMQ_RELEASE_6_BIN=/opt/dmq-0.5.0/dmq-metadata DMQ_SOAK_MINUTES=60 \
+//!   DMQ_RELEASE_7_BIN=/opt/dmq-0.6.0/dmq-metadata DMQ_SOAK_MINUTES=60 \
 //!   cargo test --workspace --profile long --test kafka -- --ignored --nocapture random_rounds
 //! ```
 //!
@@ -46,7 +46,7 @@ use crate::crashes::{ISOLATED, enable_loopback, run_isolated};
 use crate::faults;
 
 /// The variable with the server that an upgrade starts from.
-const PREVIOUS_RELEASE: &str = "DMQ_RELEASE_6_BIN";
+const PREVIOUS_RELEASE: &str = "DMQ_RELEASE_7_BIN";
 /// Keeps the rounds of different values of `DMQ_TEST_SEED` apart.
 const ROUNDS_PER_SEED: u64 = 1000;
 

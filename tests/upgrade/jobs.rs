@@ -21,6 +21,12 @@ async fn job_and_quarantine_of_release_6_survive_upgrade_and_rollback() -> anyho
     upgrade_and_roll_back("DMQ_RELEASE_6_BIN").await
 }
 
+#[tokio::test]
+#[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
+async fn job_and_quarantine_of_release_7_survive_upgrade_and_rollback() -> anyhow::Result<()> {
+    upgrade_and_roll_back("DMQ_RELEASE_7_BIN").await
+}
+
 /// `variable` has the path of the release's server.
 async fn upgrade_and_roll_back(variable: &str) -> anyhow::Result<()> {
     let old = std::env::var_os(variable).map(PathBuf::from);

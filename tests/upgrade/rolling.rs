@@ -56,6 +56,7 @@ tests_of!(release_3, 3);
 tests_of!(release_4, 4);
 tests_of!(release_5, 5);
 tests_of!(release_6, 6);
+tests_of!(release_7, 7);
 
 struct Release {
     number: u8,
@@ -238,8 +239,14 @@ const ON_RELEASE_5: [Case; 2] = [
     (1, "events", "upgrade its nodes"),
 ];
 
-const ON_RELEASE_6: [Case; 3] = [
-    (0, "quorum members", "0.5.0"),
+const ON_RELEASE_6: [Case; 1] = [(0, "quorum members", "0.5.0")];
+
+const ON_RELEASE_7: [Case; 2] = [
+    (0, "quorum members", "0.6.0"),
+    (0, "events --topic orders", "TOPIC_OFFLINE"),
+];
+
+const FROM_LEVEL_9: [Case; 2] = [
     (0, "events --topic new", "TOPIC_DELETED"),
     (0, "events --broker 103", "BROKER_FENCED"),
 ];
@@ -282,12 +289,16 @@ async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
     } else {
         FROM_LEVEL_8.iter().try_for_each(check)?;
     }
+    if old.number >= 6 {
+        FROM_LEVEL_9.iter().try_for_each(check)?;
+    }
     let specific: &[Case] = match old.number {
         1 | 2 => &BELOW_LEVEL_6,
         3 => &ON_RELEASE_3,
         4 => &ON_RELEASE_4,
         5 => &ON_RELEASE_5,
-        _ => &ON_RELEASE_6,
+        6 => &ON_RELEASE_6,
+        _ => &ON_RELEASE_7,
     };
     specific.iter().try_for_each(check)?;
     for (flags, expected) in [

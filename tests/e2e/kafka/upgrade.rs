@@ -95,8 +95,8 @@ fn change_admin_password(kafka: &Release) -> anyhow::Result<()> {
 
 /// Runs the previous release's `kubectl dmq`.
 fn released_plugin(kafka: &Release, arguments: &str) -> anyhow::Result<String> {
-    let server = std::env::var_os("DMQ_RELEASE_6_BIN").map(PathBuf::from);
-    let server = server.context("DMQ_RELEASE_6_BIN is not set")?;
+    let server = std::env::var_os("DMQ_RELEASE_7_BIN").map(PathBuf::from);
+    let server = server.context("DMQ_RELEASE_7_BIN is not set")?;
     let plugin = kafka.shell.dir().join("released/kubectl-dmq");
     if !plugin.exists() {
         std::fs::create_dir(plugin.with_file_name(""))?;

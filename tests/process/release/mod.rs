@@ -8,6 +8,7 @@ mod moves;
 mod open;
 mod quarantines;
 mod record;
+mod tokens;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -93,10 +94,18 @@ impl Release {
         self >= Self(6)
     }
 
+    /// Whether it supports feature level 10. Its data then also has [`tokens`].
+    pub(crate) fn has_level_10(self) -> bool {
+        self >= Self(7)
+    }
+
     /// Adds the settings that the release's quorum had.
     pub(crate) fn configure(self, options: QuorumOptions) -> QuorumOptions {
         // No broker sends heartbeats.
-        let options = options.with_long_sessions();
+        let mut options = options.with_long_sessions();
+        if self.has_level_10() {
+            options = tokens::configure(self, options);
+        }
         if self.serves_kafka() {
             options
                 .with_kafka()

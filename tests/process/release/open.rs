@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::kafka::ServedMetadata;
 use super::{
     BROKERS, NODES, Release, SNAPSHOT, events, is_subset, jobs, keyed, moves, options, projected,
-    quarantines, record, run, unconnected,
+    quarantines, record, run, tokens, unconnected,
 };
 
 #[tokio::test]
@@ -51,6 +51,12 @@ async fn release_6_data_opens_and_accepts_writes() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn release_7_data_opens_and_accepts_writes() -> anyhow::Result<()> {
+    open_and_write(Release(7)).await
+}
+
+#[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn release_2_backup_restores() -> anyhow::Result<()> {
     restore(Release(2)).await
@@ -78,6 +84,12 @@ async fn release_5_backup_restores() -> anyhow::Result<()> {
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn release_6_backup_restores() -> anyhow::Result<()> {
     restore(Release(6)).await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn release_7_backup_restores() -> anyhow::Result<()> {
+    restore(Release(7)).await
 }
 
 async fn restore(release: Release) -> anyhow::Result<()> {
@@ -124,6 +136,9 @@ async fn restore(release: Release) -> anyhow::Result<()> {
     }
     if release.has_level_9() {
         events::check_kept(&before["events"], &now["events"])?;
+    }
+    if release.has_level_10() {
+        tokens::renew_all(release, &mut quorum).await?;
     }
     assert_eq!(
         keyed(&rest).await?.json["topicId"],
@@ -191,6 +206,10 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     ensure!(is_subset(&before["repeated"], &now["repeated"]), "{now}");
     if release.has_level_9() {
         events::check_kept(&before["events"], &now["events"])?;
+    }
+    if release.has_level_10() {
+        quorum.serves_kafka(&NODES).await?;
+        tokens::renew_all(release, &mut quorum).await?;
     }
     // Last, so that the moves must also survive the highest feature level and a restart.
     if release.has_level_8() {

@@ -12,9 +12,15 @@ use serde_json::json;
 
 use super::kafka::{ServedMetadata, cordon_directory, write_level_6};
 use super::moves::Move;
-use super::{NODES, Release, jobs, keyed, options, projected, quarantines, run, unconnected};
+use super::{
+    NODES, Release, jobs, keyed, options, projected, quarantines, run, tokens, unconnected,
+};
 
 pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Result<()> {
+    fs::create_dir_all(release.golden(""))?;
+    if release.has_level_10() {
+        tokens::prepare(release)?;
+    }
     let has_level_5 = release >= Release(2);
     let mut options = options(release, 1, server.create_database("written")?);
     // Earlier releases do not know the key, and do not connect by default.
@@ -43,6 +49,9 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
         jobs::start(&mut quorum).await?;
         quarantines::impose(&mut quorum, quarantines::IN_SNAPSHOT).await?;
     }
+    if release.has_level_10() {
+        tokens::issue(release, &mut quorum, tokens::IN_SNAPSHOT).await?;
+    }
     quorum.same_state_everywhere().await?;
     for id in NODES {
         let rest = quorum.rest(id)?;
@@ -68,9 +77,11 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
         jobs::advance(&rest).await?;
         quarantines::impose(&mut quorum, quarantines::IN_LOG).await?;
     }
+    if release.has_level_10() {
+        tokens::issue(release, &mut quorum, tokens::IN_LOG).await?;
+    }
     write_changes(&rest, &brokers).await?;
 
-    fs::create_dir_all(release.golden(""))?;
     let text = serde_json::to_string_pretty(&release.responses(&rest).await?)? + "\n";
     fs::write(release.golden("answers.json"), text)?;
     if release.serves_kafka() {

@@ -17,8 +17,8 @@ pub struct Release {
 
 impl Release {
     pub const NEWEST: Self = Self {
-        commit: "009653bb6dc6092a5448e3a9006156ba297f8abe",
-        version: "0.5.0",
+        commit: "350fe6e13769edac19118f409fc7fecd49b17890",
+        version: "0.6.0",
     };
 
     /// Copies `path` of the release from the Git history to the same path in `directory`.

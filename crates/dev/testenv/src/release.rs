@@ -71,10 +71,18 @@ impl Release {
     };
 
     /// Version 0.5.0: feature level 9, SQL schema 4, the event history.
-    pub const NEWEST: Self = Self {
+    pub const SIXTH: Self = Self {
         number: 6,
         commit: "009653bb6dc6092a5448e3a9006156ba297f8abe",
         variable: "DMQ_RELEASE_6_BIN",
+        binaries: &[SERVER, CTL],
+    };
+
+    /// Version 0.6.0: feature level 10, SQL schema 5, delegation tokens.
+    pub const NEWEST: Self = Self {
+        number: 7,
+        commit: "350fe6e13769edac19118f409fc7fecd49b17890",
+        variable: "DMQ_RELEASE_7_BIN",
         binaries: &[SERVER, CTL, OPERATOR],
     };
 

@@ -27,8 +27,7 @@ use std::ops::Range;
 use anyhow::{Context as _, bail};
 use dmq_ids::SeededRng;
 
-use self::caller::Caller;
-pub use self::caller::SUPER_USERS;
+pub use self::caller::{Caller, SUPER_USERS};
 pub use self::report::Report;
 use self::report::{Difference, Kind};
 use self::side::{Observation, Side};

@@ -319,11 +319,12 @@ pub(super) const SUITES: [Suite; 27] = [
                 Need::Release(Release::THIRD),
                 Need::Release(Release::FOURTH),
                 Need::Release(Release::FIFTH),
+                Need::Release(Release::SIXTH),
             ],
-            ..Form::whole(300)
+            ..Form::whole(360)
         },
         short: Some(Form {
-            arguments: &["release_6", "rust_api::"],
+            arguments: &["release_7", "rust_api::"],
             ..Form::whole(120)
         }),
         is_optimised: true,

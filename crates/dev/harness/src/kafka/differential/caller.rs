@@ -34,13 +34,21 @@ const ADDRESSES: [&str; 5] = [
     "::ffff:192.0.2.1",
 ];
 
+/// A client whose requests a broker forwards.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Caller {
+pub struct Caller {
     principal: (&'static str, &'static str),
     address: &'static str,
 }
 
 impl Caller {
+    pub fn user(name: &'static str) -> Self {
+        Self {
+            principal: ("User", name),
+            address: ADDRESSES[0],
+        }
+    }
+
     pub(super) fn random(rng: &mut SeededRng) -> Self {
         let principal = pick(rng, &PRINCIPALS);
         Self {
@@ -61,7 +69,8 @@ impl Caller {
         format!("  forwarded for {kind}:{name} at {address}, with the ACLs\n    {acls}\n")
     }
 
-    pub(super) async fn forward<R: Request>(
+    /// Sends a request in an envelope, and returns the response inside the envelope's.
+    pub async fn forward<R: Request>(
         self,
         connection: &mut Connection,
         request: &R,
