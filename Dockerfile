@@ -1,7 +1,7 @@
 # DMQ Metadata images: static binaries on a scratch base, running as a non-root user.
 #
-#   docker build --target dmq-metadata --tag ghcr.io/dmq-io/dmq-metadata:0.6.0 .
-#   docker build --target dmq-operator --tag ghcr.io/dmq-io/dmq-operator:0.6.0 .
+#   docker build --target dmq-metadata --tag ghcr.io/dmq-io/dmq-metadata:0.7.0 .
+#   docker build --target dmq-operator --tag ghcr.io/dmq-io/dmq-operator:0.7.0 .
 #
 # Add `--build-arg PROFILE=quick` for binaries that compile faster and run slower.
 ARG PROFILE=production
@@ -34,7 +34,7 @@ RUN find crates -name '*.rs' -exec touch {} + && cargo "build-${PROFILE}"
 
 FROM scratch AS dmq-metadata
 ARG PROFILE
-ARG VERSION=0.6.0
+ARG VERSION=0.7.0
 LABEL org.opencontainers.image.title="A node of the DMQ metadata quorum" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"
@@ -45,7 +45,7 @@ ENTRYPOINT ["/dmq-metadata"]
 
 FROM scratch AS dmq-operator
 ARG PROFILE
-ARG VERSION=0.6.0
+ARG VERSION=0.7.0
 LABEL org.opencontainers.image.title="The Kubernetes operator of DMQ Metadata" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"

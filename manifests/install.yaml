@@ -21,7 +21,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
 spec:
   podSelector:
@@ -45,7 +45,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
 spec:
   maxUnavailable: 1
@@ -64,7 +64,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -3789,7 +3789,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
 rules:
   # Check whether the StorageClass of a PVC exists and allows expansion.
@@ -3902,7 +3902,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
@@ -3923,7 +3923,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -3943,7 +3943,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -3964,7 +3964,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -3984,7 +3984,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -4004,7 +4004,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
 spec:
   type: ClusterIP
@@ -4028,7 +4028,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq
 spec:
   replicas: 2
@@ -4063,7 +4063,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "ghcr.io/dmq-io/dmq-operator:0.6.0"
+          image: "ghcr.io/dmq-io/dmq-operator:0.7.0"
           imagePullPolicy: IfNotPresent
           args:
             - --image-repository=ghcr.io/dmq-io/dmq-metadata
@@ -4079,7 +4079,7 @@ spec:
           env:
             # An environment variable, because older operator releases would reject an unknown flag.
             - name: DMQ_OPERATOR_IMAGE
-              value: "ghcr.io/dmq-io/dmq-operator:0.6.0"
+              value: "ghcr.io/dmq-io/dmq-operator:0.7.0"
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -4151,5 +4151,5 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/part-of: dmq

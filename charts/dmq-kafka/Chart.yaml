@@ -3,8 +3,8 @@ apiVersion: v2
 name: dmq-kafka
 description: An Apache Kafka cluster on a DMQ Metadata quorum
 type: application
-version: 0.6.0
-appVersion: 0.6.0
+version: 0.7.0
+appVersion: 0.7.0
 kubeVersion: ">=1.29.0-0"
 keywords: [dmq, kafka]
 sources: ["https://github.com/dmq-io/dmq-metadata"]

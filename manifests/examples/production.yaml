@@ -17,7 +17,7 @@ spec:
 
   # Pin the version, so that an operator upgrade does not upgrade the nodes too. Raise it to
   # upgrade.
-  version: 0.6.0
+  version: 0.7.0
 
   storage:
     # Disk latency matters more than size, because each commit waits for an fsync.

@@ -174,7 +174,7 @@ fn rejected_resize_can_be_reverted(quorum: &Quorum) -> anyhow::Result<()> {
 /// restoring the image repairs the quorum. The other pods keep their old config in case they
 /// restart in the meantime.
 fn bad_image_stops_rollout_at_first_pod(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
-    for tag in ["0.6.2-broken", "0.6.9-nowhere"] {
+    for tag in ["0.7.2-broken", "0.7.9-nowhere"] {
         let (before, leader) = (quorum.pod_uids()?, quorum.leader()?);
         let new = "config: {log.level: debug}";
         quorum.reapply(&format!("{SPEC}\n  image: {{tag: {tag}}}\n  {new}"))?;
@@ -219,14 +219,14 @@ fn edit_during_rollout_takes_precedence(quorum: &Quorum, load: &Load) -> anyhow:
             .then_some(()))
     })?;
     quorum.reapply(&format!(
-        "{SPEC}\n  image: {{tag: 0.6.1}}\n  config: {{log.level: info}}"
+        "{SPEC}\n  image: {{tag: 0.7.1}}\n  config: {{log.level: info}}"
     ))?;
     quorum.wait_settled()?;
     for (name, pod) in quorum.pods()? {
         let image = pod["spec"]["containers"][0]["image"]
             .as_str()
             .unwrap_or_default();
-        assert!(image.ends_with(":0.6.1"), "{name} runs {image}");
+        assert!(image.ends_with(":0.7.1"), "{name} runs {image}");
     }
     load.wait_more(50)?;
     Ok(())

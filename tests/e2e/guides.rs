@@ -473,7 +473,7 @@ fn approve_upgrade(session: &Session, block: &str) -> anyhow::Result<()> {
     for (name, pod) in session.quorum.pods()? {
         let image = &pod["spec"]["containers"][0]["image"];
         ensure!(
-            image.as_str().is_some_and(|it| it.ends_with(":0.6.1")),
+            image.as_str().is_some_and(|it| it.ends_with(":0.7.1")),
             "{name} runs {image}"
         );
     }

@@ -242,7 +242,7 @@ fn controller_pod_is_deleted(quorum: &Quorum, load: &Load) -> anyhow::Result<()>
 
 fn new_image_is_rolled_out(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
     check_rollout(quorum, load, "new image", || {
-        quorum.reapply(&format!("{SPEC}\n  image: {{tag: 0.6.1}}\n{STABLE_LEADER}"))?;
+        quorum.reapply(&format!("{SPEC}\n  image: {{tag: 0.7.1}}\n{STABLE_LEADER}"))?;
         Ok(())
     })?;
     let image = |pod: &serde_json::Value| pod["spec"]["containers"][0]["image"].clone();
@@ -252,7 +252,7 @@ fn new_image_is_rolled_out(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
         .map(|pod| image(pod).to_string())
         .collect();
     assert_eq!(images.len(), 1, "{images:?}");
-    assert!(images.first().unwrap().contains(":0.6.1"), "{images:?}");
+    assert!(images.first().unwrap().contains(":0.7.1"), "{images:?}");
     Ok(())
 }
 
@@ -264,7 +264,7 @@ fn config_rollout_survives_operator_crash(
     check_rollout(quorum, load, "new configuration, operator killed", || {
         let before = quorum.pod_uids()?;
         quorum.reapply(&format!(
-            "{SPEC}\n  image: {{tag: 0.6.1}}\n{STABLE_LEADER}\n  config: {{broker.session-timeout-ms: '12000'}}"
+            "{SPEC}\n  image: {{tag: 0.7.1}}\n{STABLE_LEADER}\n  config: {{broker.session-timeout-ms: '12000'}}"
         ))?;
         until("the first pod is replaced", || {
             let now = quorum.pod_uids()?;

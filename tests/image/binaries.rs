@@ -49,7 +49,7 @@ fn open(root: &Path) -> std::io::Result<()> {
 #[ignore = "needs container images: cargo xtask test image"]
 fn rollout_image_differs_only_in_config() -> anyhow::Result<()> {
     let now = Archive::of(&format!("ghcr.io/dmq-io/dmq-metadata:{VERSION}"))?;
-    let next = Archive::of("ghcr.io/dmq-io/dmq-metadata:0.6.1")?;
+    let next = Archive::of("ghcr.io/dmq-io/dmq-metadata:0.7.1")?;
     assert_eq!(now.contents()?, next.contents()?);
     assert_ne!(now.run()?, next.run()?);
     Ok(())
@@ -70,7 +70,7 @@ fn first_release_runs_in_empty_root() -> anyhow::Result<()> {
 #[ignore = "needs container images: cargo xtask test image"]
 fn broken_image_exits_immediately() -> anyhow::Result<()> {
     let root = tempfile::tempdir()?;
-    Archive::of("ghcr.io/dmq-io/dmq-metadata:0.6.2-broken")?.unpack(root.path())?;
+    Archive::of("ghcr.io/dmq-io/dmq-metadata:0.7.2-broken")?.unpack(root.path())?;
     open(root.path())?;
     for arguments in [["format", "--if-empty"], ["serve", "--config=/x"]] {
         let mut words = vec!["/dmq-metadata"];

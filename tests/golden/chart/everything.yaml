@@ -9,10 +9,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 spec:
   podSelector:
     matchLabels:
@@ -42,10 +42,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 spec:
   maxUnavailable: 1
   selector:
@@ -63,10 +63,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 rules:
   # Check whether the StorageClass of a PVC exists and allows expansion.
   - apiGroups: [storage.k8s.io]
@@ -94,10 +94,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -117,10 +117,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 rules:
   # Read the custom resources, and write their finalizer and status. The operator never modifies a
   # spec.
@@ -226,10 +226,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -249,10 +249,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -272,10 +272,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -295,10 +295,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
     release: prometheus
   annotations:
     prometheus.io/scrape: "true"
@@ -325,10 +325,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 spec:
   replicas: 3
   selector:
@@ -468,10 +468,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 ---
 # Source: dmq-operator/templates/podmonitor.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -483,10 +483,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
     release: prometheus
 spec:
   selector:
@@ -510,10 +510,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: test
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
     # A sidecar that never exits would keep `helm test` waiting.
     sidecar.istio.io/inject: "false"
   annotations:

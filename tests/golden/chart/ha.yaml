@@ -9,10 +9,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 spec:
   podSelector:
     matchLabels:
@@ -36,10 +36,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 spec:
   maxUnavailable: 1
   selector:
@@ -58,10 +58,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 ---
 # Source: dmq-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -72,10 +72,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 rules:
   # Check whether the StorageClass of a PVC exists and allows expansion.
   - apiGroups: [storage.k8s.io]
@@ -188,10 +188,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -212,10 +212,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -235,10 +235,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -259,10 +259,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -282,10 +282,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -305,10 +305,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 spec:
   type: ClusterIP
   selector:
@@ -332,10 +332,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 spec:
   replicas: 2
   selector:
@@ -369,7 +369,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "ghcr.io/dmq-io/dmq-operator:0.6.0"
+          image: "ghcr.io/dmq-io/dmq-operator:0.7.0"
           imagePullPolicy: IfNotPresent
           args:
             - --image-repository=ghcr.io/dmq-io/dmq-metadata
@@ -385,7 +385,7 @@ spec:
           env:
             # An environment variable, because older operator releases would reject an unknown flag.
             - name: DMQ_OPERATOR_IMAGE
-              value: "ghcr.io/dmq-io/dmq-operator:0.6.0"
+              value: "ghcr.io/dmq-io/dmq-operator:0.7.0"
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -461,10 +461,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
 ---
 # Source: dmq-operator/templates/tests/check.yaml
 # Run by `helm test`. Checks that the CRD is installed and that an operator pod holds the Lease.
@@ -477,10 +477,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: test
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.6.0
+    helm.sh/chart: dmq-operator-0.7.0
     # A sidecar that never exits would keep `helm test` waiting.
     sidecar.istio.io/inject: "false"
   annotations:
@@ -499,7 +499,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "ghcr.io/dmq-io/dmq-operator:0.6.0"
+      image: "ghcr.io/dmq-io/dmq-operator:0.7.0"
       imagePullPolicy: IfNotPresent
       args:
         - check

@@ -155,7 +155,7 @@ impl Command {
 fn level_max(cluster: &DmqMetadataCluster) -> Option<u32> {
     let running = cluster.status.as_ref().and_then(|it| it.version.as_ref());
     let versions = || running.into_iter().chain(&cluster.spec.version);
-    let mut releases = [("0.3.", 7), ("0.4.", 8), ("0.5.", 9)].into_iter();
+    let mut releases = [("0.3.", 7), ("0.4.", 8), ("0.5.", 9), ("0.6.", 10)].into_iter();
     let oldest = releases.find(|(release, _)| versions().any(|it| it.starts_with(release)));
     oldest.map(|(_, level)| level)
 }
@@ -287,7 +287,8 @@ mod tests {
             ("0.4.0", "0.5.0", Some(8)),
             ("0.5.0", "0.5.0", Some(9)),
             ("0.5.0", "0.6.0", Some(9)),
-            ("0.6.0", "0.6.0", None),
+            ("0.6.0", "0.7.0", Some(10)),
+            ("0.7.0", "0.7.0", None),
         ] {
             let cluster = serde_json::json!({
                 "metadata": {}, "spec": {"version": wanted}, "status": {"version": running},

@@ -655,7 +655,7 @@ async fn transfer_snapshot_feature_and_hash_endpoints_return_the_expected_json()
         server.get("/quorum/snapshots").await.json(),
         json!({"snapshots": [golden]})
     );
-    let features = json!({"featureLevel": 10, "supportedMin": 1, "supportedMax": 10, "flags": []});
+    let features = json!({"featureLevel": 11, "supportedMin": 1, "supportedMax": 11, "flags": []});
     assert_eq!(server.get("/features").await.json(), features);
     let hash = server.get("/state-hash").await.json();
     assert_eq!((&hash["index"], &hash["nodeId"]), (&json!(1), &json!(1)));

@@ -125,7 +125,7 @@ spec:
   enableServiceLinks: false
   containers:
   - name: load
-    image: ghcr.io/dmq-io/dmq-load:0.6.0
+    image: ghcr.io/dmq-io/dmq-load:0.7.0
     imagePullPolicy: IfNotPresent
     args: [--node, {node}, --clients, '4', --pause-ms, '20']
     # Without a request, the members starve it on a busy Kubernetes node.

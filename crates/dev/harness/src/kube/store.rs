@@ -15,7 +15,7 @@ spec:
   enableServiceLinks: false
   containers:
   - name: s3
-    image: ghcr.io/dmq-io/dmq-s3:0.6.0
+    image: ghcr.io/dmq-io/dmq-s3:0.7.0
     imagePullPolicy: IfNotPresent
     args: [-backend=memory, -initialbucket=dmq, '-host=:9000']
     readinessProbe: {tcpSocket: {port: 9000}, periodSeconds: 1}

@@ -70,13 +70,13 @@ const RECIPES: [Recipe; 7] = [
     NODE,
     // For rollout tests: the same binary with a different image digest.
     Recipe {
-        tag: Some("0.6.1"),
+        tag: Some("0.7.1"),
         ..NODE
     },
     // For failed rollouts. `dmq-pause` exits with code 1 if it is given arguments, which a node
     // always is.
     Recipe {
-        tag: Some("0.6.2-broken"),
+        tag: Some("0.7.2-broken"),
         binary: "dmq-pause",
         ..NODE
     },
@@ -101,7 +101,7 @@ const RECIPES: [Recipe; 7] = [
 const FIRST_TAG: &str = "0.0.9";
 /// The tag that the newest release's chart and operator use by default. It must differ from the
 /// workspace's version, or its images would replace this build's.
-const NEWEST_TAG: &str = "0.5.0";
+const NEWEST_TAG: &str = "0.6.0";
 
 /// Included in the server image for use with `kubectl exec`.
 pub(super) const CTL: &str = "dmqctl";

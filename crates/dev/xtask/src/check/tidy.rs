@@ -11,7 +11,8 @@ use crate::workspace::{files, root, texts};
 const FILE_LINES_MAX: usize = 400;
 
 /// Allowed top-level entries: the project's own, followed by those that tools require.
-const TOP_LEVEL: [&str; 21] = [
+const TOP_LEVEL: [&str; 22] = [
+    "CHANGELOG.md",
     "Cargo.toml",
     "Dockerfile",
     "README.md",
