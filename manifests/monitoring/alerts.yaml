@@ -82,6 +82,16 @@ groups:
         annotations:
           summary: One or more partitions have no leader.
           runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqofflinepartitions
+      - alert: DmqReplicaAwaited
+        expr: |
+          dmq_kafka_broker_awaited_partitions{job=~"dmq-metadata.*"} > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Offline partitions wait for broker {{ $labels.broker }}. Bring it back, or give up the
+            records that only it has with dmqctl partitions elect --unclean --all.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqreplicaawaited
       - alert: DmqUnderMinIsr
         expr: |
           dmq_controller_under_min_isr_partitions{job=~"dmq-metadata.*"} > 0

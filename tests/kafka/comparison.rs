@@ -85,10 +85,8 @@ async fn election_waits_for_throttled_brokers() -> anyhow::Result<()> {
     cluster.test(steps).await
 }
 
-/// Only the comparison can end the election's wait before the test times out.
 fn options() -> QuorumOptions {
-    let options = QuorumOptions::of(1).with_kafka();
-    options.with("kafka.brokers.election-wait-ms", "3600000")
+    QuorumOptions::of(1).with_kafka()
 }
 
 /// The inter-broker listener is neither the first in the brokers' files nor in the alphabet.

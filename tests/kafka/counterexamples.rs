@@ -194,22 +194,20 @@ async fn move_to_the_only_survivor_completes() -> anyhow::Result<()> {
         }
         cluster.brokers.remove(0);
         cluster.start_brokers().await?;
+        dmqctl(cluster, 0, "partitions elect --unclean --all").await?;
         reassign(cluster, "pair", &[1]).await?;
         let is_alone = |all: &[Partition]| all[0].replicas == [1] && all[0].leader == Some(1);
         cluster.agree("pair", "has moved", is_alone).await?;
         cluster.run(&["produce", "pair", "b"]).await?;
         cluster.expect_values("pair", "a b").await
     };
-    let options = QuorumOptions::of(1).with("kafka.brokers.election-wait-ms", "1000");
-    Cluster::new(Quorum::start(&options.with_kafka()).await?)?
+    Cluster::new(Quorum::start(&options()).await?)?
         .test(steps)
         .await
 }
 
-/// Only a complete comparison can end a wait before the test times out.
 fn options() -> QuorumOptions {
-    let options = QuorumOptions::of(1).with_kafka();
-    options.with("kafka.brokers.election-wait-ms", "3600000")
+    QuorumOptions::of(1).with_kafka()
 }
 
 async fn first(cluster: &mut Cluster, topic: &str) -> anyhow::Result<Partition> {

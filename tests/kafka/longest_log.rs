@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::kafka::{Broker, Connection};
@@ -13,9 +12,8 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Partition};
-use crate::restore::wait_for_records;
 
-const SEGMENT: &str = "00000000000000000000.log";
+pub(crate) const SEGMENT: &str = "00000000000000000000.log";
 const TOPICS: [(&str, &str); 4] = [
     ("cut", "0:1:2"),
     ("asked", "0:1:2"),
@@ -58,8 +56,7 @@ async fn power_cut_loses_no_record_that_a_replica_still_has() -> anyhow::Result<
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn move_cancelled_after_a_power_cut_loses_no_record() -> anyhow::Result<()> {
-    let options = QuorumOptions::of(1).with("kafka.brokers.election-wait-ms", "3600000");
-    let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
+    let cluster = Cluster::new(Quorum::start(&QuorumOptions::of(1).with_kafka()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;
         cluster.start_brokers().await?;
@@ -111,94 +108,6 @@ async fn move_cancelled_after_a_power_cut_loses_no_record() -> anyhow::Result<()
     cluster.test(steps).await
 }
 
-#[tokio::test]
-#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
-async fn election_waits_for_a_log_recovery_that_outlasts_its_timeout() -> anyhow::Result<()> {
-    let options = QuorumOptions::of(1).with_kafka();
-    let options = options.with("kafka.sizes.listener", "PLAINTEXT");
-    let options = options.with("kafka.sizes.election-wait-ms", "15000");
-    let cluster = Cluster::new(Quorum::start(&options).await?)?;
-    let steps = async |cluster: &mut Cluster| {
-        cluster.add_mixed_brokers()?;
-        cluster.brokers.truncate(2);
-        cluster.start_brokers().await?;
-        cluster.create("cut", "0:1").await?;
-        for value in ["a", "b", "c"] {
-            cluster.run(&["produce", "cut", value]).await?;
-        }
-        let last = kill_all(cluster).await?;
-        halve(&cluster.brokers[last], "cut")?;
-
-        cluster.step("the intact broker blocks in log recovery");
-        let checkpoint =
-            cluster.brokers[1 - last].log_dirs()[0].join("log-start-offset-checkpoint");
-        fs::remove_file(&checkpoint)?;
-        ensure!(Command::new("mkfifo").arg(&checkpoint).status()?.success());
-        cluster.brokers.iter_mut().try_for_each(Broker::start)?;
-        let is_awaited = async |cluster: &mut Cluster| {
-            let problems = get(cluster, "/broker-health").await?["problems"].to_string();
-            Ok(problems.contains("finish starting"))
-        };
-        cluster.until("the partition waits", is_awaited).await?;
-        // These take longer than the timeout.
-        wait_for_records(cluster, 40).await?;
-        let leader = cluster.partitions("cut").await?[0].leader;
-        ensure!(leader.is_none(), "{leader:?} was elected");
-
-        cluster.step("its recovery continues");
-        let pipe = fs::File::options()
-            .read(true)
-            .write(true)
-            .open(&checkpoint)?;
-        fs::remove_file(&checkpoint)?;
-        drop(pipe);
-        cluster.brokers[1 - last].wait_until_ready().await?;
-        cluster.in_sync("cut").await?;
-        cluster.run(&["produce", "cut", "d"]).await?;
-        cluster.expect_values("cut", "a b c d").await
-    };
-    cluster.test(steps).await
-}
-
-#[tokio::test]
-#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
-async fn intact_leader_does_not_wait_for_a_follower_that_died_earlier() -> anyhow::Result<()> {
-    // Only the comparison can end the wait before the test times out.
-    let options = QuorumOptions::of(3).with("kafka.brokers.election-wait-ms", "3600000");
-    let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
-    let steps = async |cluster: &mut Cluster| {
-        cluster.add_mixed_brokers()?;
-        cluster.brokers.truncate(2);
-        cluster.start_brokers().await?;
-        for topic in ["cut", "unwritten"] {
-            let configs = json!({"min.insync.replicas": "1"});
-            let body = json!({"topicName": topic, "assignments": [[1, 0]], "configs": configs});
-            cluster
-                .rest()
-                .await?
-                .post("/topics", &body)
-                .await?
-                .success()?;
-            cluster.in_sync(topic).await?;
-        }
-        cluster.run(&["produce", "cut", "a"]).await?;
-        cluster.brokers[0].kill()?;
-        cluster.run(&["produce", "cut", "b"]).await?;
-        // By then, each node has had three attempts to ask the leader.
-        wait_for_records(cluster, 32).await?;
-        cluster.step("the leader and the controller crash together");
-        let controller = cluster.quorum.controller().await?;
-        cluster.brokers[1].kill()?;
-        cluster.quorum.node(controller)?.kill()?;
-        cluster.brokers[1].start()?;
-        cluster.brokers[1].wait_until_ready().await?;
-        cluster.run(&["produce", "unwritten", "a"]).await?;
-        cluster.run(&["produce", "cut", "c"]).await?;
-        cluster.expect_values("cut", "a b c").await
-    };
-    cluster.test(steps).await
-}
-
 pub(crate) async fn get(cluster: &mut Cluster, path: &str) -> anyhow::Result<Value> {
     Ok(cluster.rest().await?.get(path).await?.success()?.json)
 }
@@ -227,7 +136,7 @@ async fn write_three_epochs(cluster: &mut Cluster) -> anyhow::Result<()> {
 }
 
 /// Returns the last known leader of the topic `cut`.
-async fn kill_all(cluster: &mut Cluster) -> anyhow::Result<usize> {
+pub(crate) async fn kill_all(cluster: &mut Cluster) -> anyhow::Result<usize> {
     cluster.step("cutting the power");
     cluster.brokers.iter_mut().try_for_each(Broker::kill)?;
     let is_dark = async |cluster: &mut Cluster| {
@@ -257,7 +166,7 @@ async fn cut_power(cluster: &mut Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn replica(broker: &Broker, topic: &str) -> anyhow::Result<PathBuf> {
+pub(crate) fn replica(broker: &Broker, topic: &str) -> anyhow::Result<PathBuf> {
     let mut paths = broker
         .log_dirs()
         .iter()

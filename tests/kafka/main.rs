@@ -20,6 +20,8 @@ mod expiry;
 mod faults;
 mod forwarded;
 mod full_disks;
+mod gaps;
+mod late_replicas;
 mod limits;
 mod longest_log;
 mod migration;

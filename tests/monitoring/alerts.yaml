@@ -206,6 +206,22 @@ tests:
                 Broker 1 cannot reconnect to the controller after 1970-01-01 01:00:00 +0000 UTC,
                 when its certificate expires. Renew it and restart the broker.
               runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokerclientcertificateexpires
+  - name: awaited replica fires with its broker and the command that gives up on it
+    interval: 1m
+    input_series:
+      - {series: 'dmq_kafka_broker_awaited_partitions{job="dmq-metadata",broker="2"}', values: '3x5'}
+    alert_rule_test:
+      - alertname: DmqReplicaAwaited
+        eval_time: 1m
+      - alertname: DmqReplicaAwaited
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: dmq-metadata, broker: "2", severity: critical}
+            exp_annotations:
+              summary: >-
+                Offline partitions wait for broker 2. Bring it back, or give up the records that
+                only it has with dmqctl partitions elect --unclean --all.
+              runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqreplicaawaited
   - name: quarantine fires at once and through probation, and a sick broker unless it is only slow
     interval: 1m
     input_series:

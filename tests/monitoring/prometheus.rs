@@ -125,6 +125,7 @@ fn alert_metrics() -> BTreeSet<String> {
             word.starts_with("dmq_") && !word.starts_with("dmq_backup_") && *word != "dmq_alarm"
         })
         .filter(|word| *word != "dmq_broker_pods_condition")
+        .filter(|word| *word != "dmq_kafka_broker_awaited_partitions")
         .filter(|word| !word.starts_with("dmq_kafka_log_directory_"))
         .filter(|word| !word.starts_with("dmq_kafka_broker_certificate_"))
         .filter(|word| !["dmq_kafka_broker_quarantine", "dmq_kafka_broker_sick"].contains(word))

@@ -16,7 +16,7 @@ async fn after_power_cut(options: QuorumOptions) -> anyhow::Result<(Quorum, Vec<
     after_power_cut_with(options, |_| {}).await
 }
 
-/// `change` alters what the brokers register when they return.
+/// `change` alters what the brokers register, so that the connection has never worked with them.
 async fn after_power_cut_with(
     options: QuorumOptions,
     change: fn(&mut [FakeReplicas]),
@@ -32,9 +32,14 @@ async fn after_power_cut_with(
         brokers.push(broker);
     }
     expect(&rest, "/log-ends", r#""unknownReason":null"#).await?;
+    change(&mut brokers);
+    for broker in &mut brokers {
+        broker.fence(port).await?;
+        broker.register(port).await?;
+        broker.unfence(port).await?;
+    }
     let topic = json!({"topicName": "t", "assignments": [[2, 1, 0], [2, 1, 0], [2, 1, 0]]});
     rest.post("/topics", &topic).await?.success()?;
-    change(&mut brokers);
     for broker in &mut brokers {
         broker.fence(port).await?;
         broker.register(port).await?;
@@ -102,16 +107,18 @@ async fn requested_and_automatic_elections_choose_the_longest_log() -> anyhow::R
 
 #[tokio::test]
 #[ignore = "needs the server binary: cargo xtask test process"]
-async fn last_leader_is_elected_if_the_brokers_cannot_be_asked() -> anyhow::Result<()> {
+async fn partition_waits_for_a_named_listener_until_an_election_is_requested() -> anyhow::Result<()>
+{
     let options = QuorumOptions::of(1).with(LISTENER, "OTHER");
-    // The name that this key had up to 0.4.0.
-    let options = options.with("kafka.sizes.election-wait-ms", "500");
     let (mut quorum, _brokers) = after_power_cut(options).await?;
     let node = quorum.node(1)?;
-    let event = "t:2 (leader 2); 3 did not compare logs";
-    wait_until(event, async || Ok(node.log().contains(event).then_some(()))).await?;
+    let rest = node.rest()?;
     let warning = "unclean elections need: the broker has no listener OTHER";
-    expect(&node.rest()?, "/broker-health", warning).await
+    expect(&rest, "/broker-health", warning).await?;
+    expect(&rest, "/broker-health", "wait for brokers 0, 1, 2: 3").await?;
+    let shell = Shell::new(&format!("127.0.0.1:{}", node.rest_port))?;
+    shell.out("dmqctl partitions elect --unclean --all")?;
+    expect(&rest, "/broker-health", "3 did not compare logs").await
 }
 
 #[tokio::test]
@@ -139,21 +146,23 @@ async fn controller_without_the_connection_ends_the_wait_and_warns() -> anyhow::
     Ok(())
 }
 
-/// Returns the defaults, except that the election's own timeout cannot end a wait.
-fn without_timeout() -> QuorumOptions {
-    let options = QuorumOptions::of(1).with("kafka.brokers.interval-ms", "200");
-    options.with("kafka.brokers.election-wait-ms", "86400000")
+fn one_node() -> QuorumOptions {
+    QuorumOptions::of(1).with("kafka.brokers.interval-ms", "200")
 }
 
 #[tokio::test]
 #[ignore = "needs the server binary: cargo xtask test process"]
 async fn stale_address_does_not_lend_a_broker_the_log_of_another() -> anyhow::Result<()> {
     let stale = |brokers: &mut [FakeReplicas]| brokers[2].port = brokers[0].port;
-    let (mut quorum, brokers) = after_power_cut_with(without_timeout(), stale).await?;
+    let (mut quorum, brokers) = after_power_cut_with(one_node(), stale).await?;
     brokers[0].unfence(quorum.kafka_port(1)?).await?;
     let rest = quorum.node(1)?.rest()?;
-    expect(&rest, "/topics/t/partitions/0", r#""leaderId":0"#).await?;
-    expect(&rest, "/broker-health", "reaches another broker").await
+    expect(&rest, "/broker-health", "reaches another broker").await?;
+    expect(&rest, "/broker-health", "wait for broker 2: 3").await?;
+    let unclean = json!({"type": "UNCLEAN"});
+    let elected = rest.post("/topics/t/partitions/0/leader", &unclean).await?;
+    ensure!(elected.success()?.json["leaderId"] == 0);
+    Ok(())
 }
 
 #[tokio::test]
@@ -164,7 +173,7 @@ async fn failed_automatic_connection_holds_up_neither_elections_nor_plans() -> a
             broker.port = FakeBroker::closed_port();
         }
     };
-    let (mut quorum, _brokers) = after_power_cut_with(without_timeout(), firewall).await?;
+    let (mut quorum, _brokers) = after_power_cut_with(one_node(), firewall).await?;
     let rest = quorum.node(1)?.rest()?;
     expect(&rest, "/topics/t/partitions/0", r#""leaderId":2"#).await?;
     expect(&rest, "/broker-health", "chose the listener itself").await?;
@@ -187,7 +196,7 @@ async fn sasl_listener_is_not_used_unasked_and_check_and_import_give_the_steps()
             broker.security_protocol = SASL_PLAINTEXT;
         }
     };
-    let (mut quorum, _brokers) = after_power_cut_with(without_timeout(), secure).await?;
+    let (mut quorum, _brokers) = after_power_cut_with(one_node(), secure).await?;
     let node = quorum.node(1)?;
     expect(&node.rest()?, "/topics/t/partitions/0", r#""leaderId":2"#).await?;
     let shell = Shell::new(&format!("127.0.0.1:{}", node.rest_port))?;

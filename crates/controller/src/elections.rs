@@ -1,23 +1,25 @@
 //! Elects the longest log of each partition that has no in-sync or eligible replica.
 //!
-//! Every node runs rounds, in which it asks the brokers where their logs end. The partition's row is
-//! enough for a new controller to start over safely. What a node saw before the outage is only in its
-//! memory, and can only shorten the wait.
+//! The controller runs rounds, in which it asks the brokers where their logs end. The metadata is
+//! enough for a new controller to start over safely.
 
 mod ceilings;
 mod elector;
 mod log_ends;
-mod outages;
 mod retries;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use dmq_metadata::longest_log::{LogEnd, Question};
-use dmq_metadata::{BrokerId, Command, FeatureLevel, Image, SetLogComparison, Term, TopicId};
+use dmq_metadata::longest_log::{LogEnd, Question, applies};
+use dmq_metadata::{
+    BrokerId, Command, FeatureLevel, Image, OPERATIONS_MAX, ReplicaCeiling, SetCeilings,
+    SetLogComparison, Term, TopicId,
+};
 
-use self::elector::Elector;
+use self::ceilings::Ceilings;
 pub use self::elector::SHORT_WAIT;
+use self::elector::{ConnectionFailures, Elector};
 pub use self::log_ends::{LogEnds, Questions};
 use self::retries::ElectionRetries;
 use crate::{LocalState, active_term, batches};
@@ -27,6 +29,8 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const INTERVAL_PER_PARTITION: Duration = Duration::from_micros(10);
 /// The backoff before brokers are asked again.
 pub const BACKOFF: Duration = Duration::from_millis(500);
+/// How long ceilings yield to elections, which a leader that hangs would delay.
+const CEILINGS_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// How a node connects to the brokers.
 #[derive(Clone, Copy, Debug)]
@@ -35,18 +39,20 @@ pub struct ConnectionSettings {
     pub is_automatic: bool,
     /// Whether there is a listener to try. It may still turn out to be unreachable.
     pub has_listener: bool,
+    /// Whether a broker has ever served this node the requests of a comparison.
+    pub has_worked: bool,
+    /// How long a topic that allows unclean elections waits for its replicas after an outage.
     pub election_wait: Duration,
 }
 
 /// What to do in a round.
 #[derive(Debug)]
 pub enum RoundPlan {
-    /// Commit this, because the log does not say yet whether the controller compares logs.
+    /// Commit this, because the log does not have the current state of the connection.
     Configure(Command),
-    /// Ask for the log ends that elections wait for.
-    Elect(Questions),
-    /// Ask for what a new controller could no longer learn once a partition's leader is down.
-    StandBy(Questions),
+    /// Ask for the log ends that elections and ceilings need.
+    Ask(Questions),
+    StandBy,
 }
 
 /// The responses to a round's questions.
@@ -59,18 +65,17 @@ pub struct Found {
     pub failed: BTreeSet<BrokerId>,
 }
 
-/// The memory of one node, across terms.
+/// The memory of one node. It is empty while the node stands by, so that time during which brokers
+/// could not return does not count against them.
 #[derive(Clone, Debug, Default)]
-pub struct Elections {
-    elector: Elector,
-    /// `None` while this node stands by.
-    electing: Option<Electing>,
-}
+pub struct Elections(Option<Electing>);
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 struct Electing {
     term: Term,
-    timeout: Duration,
+    connection: ConnectionSettings,
+    elector: Elector,
+    ceilings: Ceilings,
     retries: ElectionRetries,
     /// The log ends that the current round has asked for, and has not got.
     missing: usize,
@@ -82,91 +87,131 @@ impl Elections {
         local: LocalState<'_>,
         connection: Option<ConnectionSettings>,
     ) -> RoundPlan {
-        let LocalState { now, image, status } = local;
+        let LocalState { image, status, .. } = local;
+        let earlier = self.0.take();
         let is_supported =
             image.serves_kafka() && image.feature_level() >= FeatureLevel::LONGEST_LOG;
-        let term = active_term(status).filter(|_| is_supported);
-        let usable = connection.filter(|it| it.has_listener);
-        let enabled = usable.is_some();
+        let Some(term) = active_term(status).filter(|_| is_supported) else {
+            return RoundPlan::StandBy;
+        };
+        let usable = connection.and_then(|connection| usable(image, connection));
+        let wanted = SetLogComparison {
+            enabled: usable.is_some(),
+            has_worked: usable.is_some_and(|connection| connection.has_worked)
+                && image.feature_level() >= FeatureLevel::UNLIMITED_WAIT,
+        };
         // Enabling cannot wait for the end of a hold, which is when the brokers return.
-        let may_configure = term.is_some() && (enabled || !status.is_leadership_frozen);
-        if may_configure && image.compares_logs() != enabled {
-            *self = Self::default();
-            return RoundPlan::Configure(Command::SetLogComparison(SetLogComparison { enabled }));
+        if wanted != image.log_comparison() && (wanted.enabled || !status.is_leadership_frozen) {
+            return RoundPlan::Configure(Command::SetLogComparison(wanted));
         }
-        if let Some((term, connection)) = term.zip(usable)
-            && !status.is_leadership_frozen
-        {
-            return RoundPlan::Elect(self.elect(local, term, connection));
-        }
-        if connection.is_none() || !image.compares_logs() {
-            *self = Self::default();
-            return RoundPlan::StandBy(Questions::new());
-        }
-        self.electing = None;
-        let mut questions = self.elector.stand_by(image, now);
-        // A node that is behind may have addresses that no longer belong to the brokers.
-        if !status.ready {
-            questions.clear();
-        }
-        RoundPlan::StandBy(questions)
+        let Some(connection) = usable.filter(|_| !status.is_leadership_frozen) else {
+            return RoundPlan::StandBy;
+        };
+        let continued = earlier.filter(|electing| electing.term == term);
+        let electing = self
+            .0
+            .insert(continued.unwrap_or_else(|| Electing::new(term, connection)));
+        electing.connection = connection;
+        RoundPlan::Ask(electing.ask(image, local.now))
     }
 
-    /// Returns the elections that are due in the `latest` state. If one command fails, the next
-    /// round returns it and the rest again.
+    /// Returns the elections that are due in the `latest` state, and then the new ceilings. If one
+    /// command fails, a later round returns it and the rest again.
     pub fn finish_round(
         &mut self,
         asked: LocalState<'_>,
         found: Found,
         latest: LocalState<'_>,
     ) -> Vec<Command> {
-        for &(broker, question, end) in &found.ends {
-            self.elector.record(asked.image, broker, question, end);
-        }
-        let Some(electing) = &mut self.electing else {
+        let Some(electing) = &mut self.0 else {
             return Vec::new();
         };
-        electing.missing = electing.missing.saturating_sub(found.ends.len());
-        self.elector.unreachable = electing.retries.finish(&found, latest.now);
-        self.elector.denied = found.denied;
+        let mut ceilings = electing.record(asked.image, found, latest.now);
+        // A broker that has returned meanwhile may be catching up.
+        let broker = |image: &Image, id| image.broker(id).map(|row| (row.epoch, row.fenced));
+        ceilings.retain(|replica| {
+            broker(asked.image, replica.broker_id) == broker(latest.image, replica.broker_id)
+        });
         // With the time at which the round started, a wait ends only after a last request.
-        batches(&self.elector.due(latest.image, asked.now, electing.timeout))
+        let timeout = electing.connection.election_wait;
+        let mut commands = batches(&electing.elector.due(latest.image, asked.now, timeout));
+        commands.extend(ceilings.chunks(OPERATIONS_MAX).map(|chunk| {
+            let replicas = chunk.to_vec();
+            Command::SetCeilings(SetCeilings { replicas })
+        }));
+        commands
     }
 
     /// Returns the time until the next round.
     pub fn interval(&self, image: &Image) -> Duration {
         let offline = u32::try_from(image.counts().offline_partitions).unwrap_or(u32::MAX);
         let interval = INTERVAL + INTERVAL_PER_PARTITION * offline;
-        match &self.electing {
+        match &self.0 {
             Some(electing) if electing.missing > 0 => interval + BACKOFF,
             _ => interval,
         }
     }
+}
 
-    fn elect(
-        &mut self,
-        local: LocalState<'_>,
-        term: Term,
-        connection: ConnectionSettings,
-    ) -> Questions {
-        if self.electing.take_if(|it| it.term != term).is_some() {
-            self.elector.restart();
-        }
-        let electing = self.electing.get_or_insert_with(|| Electing {
+impl Electing {
+    fn new(term: Term, connection: ConnectionSettings) -> Self {
+        Self {
             term,
-            timeout: connection.election_wait,
-            ..Electing::default()
-        });
-        self.elector.starting = local.status.starting_brokers.iter().copied().collect();
-        let mut questions = self.elector.observe(local.image, local.now);
-        if connection.is_automatic {
-            electing
-                .retries
-                .start(local.image, &mut questions, local.now);
+            connection,
+            elector: Elector::default(),
+            ceilings: Ceilings::default(),
+            retries: ElectionRetries::default(),
+            missing: 0,
         }
-        electing.missing = questions.values().map(Vec::len).sum();
+    }
+
+    fn ask(&mut self, image: &Image, now: Duration) -> Questions {
+        let mut questions = self.elector.observe(image, now);
+        if self.connection.is_automatic {
+            self.retries.start(image, &mut questions, now);
+        }
+        if questions.is_empty() || self.ceilings.delay(now) >= CEILINGS_DELAY_MAX {
+            for (leader, more) in self.ceilings.ask(image, now) {
+                questions.entry(leader).or_default().extend(more);
+            }
+        }
+        self.missing = questions.values().map(Vec::len).sum();
         questions
     }
+
+    /// Stores the responses, and returns the ceilings that follow from them. `image` is the state
+    /// from which the questions were built.
+    fn record(&mut self, image: &Image, found: Found, now: Duration) -> Vec<ReplicaCeiling> {
+        let mut ceilings = Vec::new();
+        for &(broker, question, end) in &found.ends {
+            match image.partition(question.key.0, question.key.1) {
+                Some(row) if row.leader == Some(broker) => {
+                    ceilings.extend(self.ceilings.record(image, row, end));
+                }
+                _ => self.elector.ends.record(image, broker, question, end),
+            }
+        }
+        self.missing = self.missing.saturating_sub(found.ends.len());
+        let unreachable = self.retries.finish(&found, now);
+        self.elector.failures = if self.connection.has_worked {
+            ConnectionFailures::default()
+        } else {
+            let denied = found.denied;
+            ConnectionFailures {
+                denied,
+                unreachable,
+            }
+        };
+        ceilings
+    }
+}
+
+/// Adds what earlier controllers knew. Returns `None` if logs are not to be compared. That would
+/// elect every waiting partition, so a connection that has worked outlasts its listener until then.
+fn usable(image: &Image, mut connection: ConnectionSettings) -> Option<ConnectionSettings> {
+    connection.has_worked |= image.log_comparison().has_worked;
+    let is_needed = || image.offline_partitions().any(|row| applies(image, row));
+    (connection.has_listener || (connection.has_worked && is_needed())).then_some(connection)
 }
 
 #[cfg(test)]

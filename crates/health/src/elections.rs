@@ -6,13 +6,14 @@ use dmq_api::rest::broker_health::FindingKind::{Elections, UncleanElection};
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_kafka::client::{ClientError, advice};
 use dmq_metadata::kafka::AclOperation;
-use dmq_metadata::longest_log::{self, candidates};
+use dmq_metadata::longest_log::{self, awaits_eligible, candidates};
 use dmq_metadata::{BrokerId, FeatureLevel, Image, TopicName};
 
 use crate::HealthObservations;
 use crate::wording::{Wording, named};
 
 const PREVIEW: &str = "partitions elect --unclean --all --dry-run";
+const GIVE_UP: &str = "dmqctl partitions elect --unclean --all";
 const HELP: &str = "partitions elect --help";
 
 /// How many topics a finding names for each right.
@@ -80,9 +81,7 @@ pub(crate) fn assess(health: &mut BrokerHealth, seen: &HealthObservations<'_>) {
     if !image.serves_kafka() {
         return;
     }
-    health
-        .problems
-        .extend(waiting(image, &seen.status.starting_brokers));
+    health.problems.extend(waiting(seen));
     health
         .warnings
         .extend(uncompared(image, seen.connection.state));
@@ -196,34 +195,52 @@ fn unconfirmed(brokers: &BTreeSet<BrokerId>) -> Option<BrokerProblem> {
     })
 }
 
-/// Covers the offline partitions that could have a leader now.
-fn waiting(image: &Image, starting: &[BrokerId]) -> Option<BrokerProblem> {
-    let mut brokers = BTreeSet::new();
-    let mut count = 0_usize;
-    let mut may_time_out = false;
-    for partition in image.offline_partitions() {
-        if candidates(image, partition).next().is_some() {
-            let awaited = longest_log::awaited(image, partition);
-            count += usize::from(!awaited.is_empty());
-            may_time_out |= !awaited.is_empty() && longest_log::has_fallback(image, partition);
-            brokers.extend(awaited);
+/// The offline partitions that could have a leader now, but wait for a replica.
+#[derive(Debug, Default)]
+pub struct Waiting {
+    pub partitions: u64,
+    /// How many of them wait for each broker.
+    pub brokers: BTreeMap<BrokerId, u64>,
+}
+
+impl Waiting {
+    /// `is_failing` is whether the controller fails to get the log ends of an online broker.
+    pub fn of(image: &Image, is_failing: impl Fn(BrokerId) -> bool) -> Self {
+        let mut waiting = Self::default();
+        for partition in image.offline_partitions() {
+            if candidates(image, partition).next().is_none() {
+                continue;
+            }
+            let mut awaited = longest_log::awaited(image, partition);
+            if longest_log::applies(image, partition) && !awaits_eligible(image, partition) {
+                awaited.extend(candidates(image, partition).filter(|id| is_failing(*id)));
+            }
+            waiting.partitions += u64::from(!awaited.is_empty());
+            for broker in awaited {
+                *waiting.brokers.entry(broker).or_default() += 1;
+            }
         }
+        waiting
     }
-    let alternative = if image.compares_logs() && may_time_out {
-        "the longest remaining log, as the controller may do by itself after a timeout if that log \
-         has records"
-    } else if image.compares_logs() {
-        "the longest remaining log"
-    } else {
-        "a remaining replica"
-    };
+}
+
+fn waiting(seen: &HealthObservations<'_>) -> Option<BrokerProblem> {
+    let connection = &seen.connection;
+    let is_failing =
+        |id| connection.log_end_errors.contains_key(&id) || connection.denied.contains_key(&id);
+    let waiting = Waiting::of(seen.image, is_failing);
+    let brokers: BTreeSet<BrokerId> = waiting.brokers.into_keys().collect();
+    let starting = &seen.status.starting_brokers;
     let remedy = if brokers.iter().all(|id| starting.contains(id)) {
         "let the absent replicas finish starting"
+    } else if brokers.iter().copied().any(is_failing) {
+        "let the controller get the replicas' log ends"
     } else {
         "bring the absent replicas back"
     };
+    let count = waiting.partitions;
     let summary = format!("partitions that wait for {}: {count}", named(&brokers));
-    let advice = format!("{remedy} to keep their records, or elect {alternative}");
+    let advice = format!("{remedy} to keep their records, or give those up with `{GIVE_UP}`");
     (count > 0).then(|| Elections.finding(summary, PREVIEW).with_advice(&advice))
 }
 
@@ -283,9 +300,7 @@ mod tests {
     fn comparison_below_level_10_is_a_warning() {
         for (level, is_weaker) in [(9, true), (10, false)] {
             let mut cluster = serving_at(FeatureLevel(level), 2);
-            cluster.expect(Command::SetLogComparison(SetLogComparison {
-                enabled: true,
-            }));
+            cluster.expect(Command::SetLogComparison(SetLogComparison::to(true)));
             let warning = uncompared(&cluster.image, ConnectionState::On);
             assert_eq!(warning.is_some(), is_weaker, "level {level}");
         }

@@ -25,7 +25,8 @@ use dmq_replica::Status;
 use dmq_settings::quorum::MemberState;
 
 pub use self::elections::{
-    BrokerConnection, ConnectionState, DeniedRights, NAMED_TOPICS_MAX, why_logs_are_not_compared,
+    BrokerConnection, ConnectionState, DeniedRights, NAMED_TOPICS_MAX, Waiting,
+    why_logs_are_not_compared,
 };
 pub use self::log_directories::list as log_directories;
 pub use self::lowerings::warnings as lowering_warnings;

@@ -30,7 +30,7 @@ pub struct Envelope {
     pub evidence: ::prost::alloc::vec::Vec<Evidence>,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 62, 63, 64"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 62, 63, 64"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -124,6 +124,8 @@ pub mod envelope {
         RecordEvent(super::RecordEvent),
         #[prost(message, tag = "61")]
         DropReplicas(super::DropReplicas),
+        #[prost(message, tag = "80")]
+        SetCeilings(super::SetCeilings),
         #[prost(message, tag = "62")]
         CreateToken(super::DelegationToken),
         #[prost(message, tag = "63")]
@@ -262,6 +264,35 @@ pub struct Confirmation {
 pub struct SetLogComparison {
     #[prost(bool, tag = "1")]
     pub enabled: bool,
+    #[prost(bool, tag = "2")]
+    pub has_worked: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SetCeilings {
+    #[prost(message, repeated, tag = "1")]
+    pub replicas: ::prost::alloc::vec::Vec<ReplicaCeiling>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplicaCeiling {
+    #[prost(bytes = "vec", tag = "1")]
+    pub topic_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint32, tag = "2")]
+    pub partition_id: u32,
+    #[prost(uint32, tag = "3")]
+    pub partition_epoch: u32,
+    #[prost(uint32, tag = "4")]
+    pub broker_id: u32,
+    #[prost(message, optional, tag = "5")]
+    pub ceiling: ::core::option::Option<Ceiling>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Ceiling {
+    #[prost(uint32, tag = "1")]
+    pub leader_epoch: u32,
+    #[prost(uint64, tag = "2")]
+    pub end_offset: u64,
+    #[prost(uint32, optional, tag = "3")]
+    pub last_epoch: ::core::option::Option<u32>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RegisterBroker {

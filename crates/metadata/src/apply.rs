@@ -15,7 +15,7 @@ use crate::kafka::{MalformedRow, Span, elections, holds, lost_offsets};
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::reply::{Outcome, Reply};
-use crate::{budget, quarantine};
+use crate::{budget, ceilings, quarantine};
 
 /// The result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -196,6 +196,8 @@ fn execute(image: &mut Image, envelope: &Envelope, effects: &mut Effects) -> Out
     let mut decision = decide(image, image.index(), envelope)?;
     let tally = elections::record(image, envelope, &decision.changes);
     decision.changes.extend(tally);
+    let bounds = ceilings::follow(image, &envelope.command, &decision.changes);
+    decision.changes.extend(bounds);
     quarantine::mark_kept(image, &mut decision.changes);
     let actions = events::derive(image, envelope, &decision);
     // Only a bug could produce a row that does not parse. Rejecting its command keeps the snapshots

@@ -28,6 +28,7 @@ pub(crate) fn applies_to(image: &Image, command: &Command) -> bool {
         | Command::AlterReassignment(_)
         | Command::FindOrCreateGroup(_)
         | Command::CreateToken(_)
+        | Command::SetCeilings(_)
         | Command::AlterAcls(_)
         | Command::AlterScramCredentials(_)
         | Command::AlterClientQuotas(_) => true,

@@ -33,6 +33,7 @@ mod override_configs;
 mod record_event;
 mod register_broker;
 mod register_controller;
+mod set_ceilings;
 mod set_cordon;
 mod set_feature_level;
 mod set_flags;
@@ -77,6 +78,7 @@ pub use self::override_configs::OverrideConfigs;
 pub use self::record_event::RecordEvent;
 pub use self::register_broker::RegisterBroker;
 pub use self::register_controller::RegisterController;
+pub use self::set_ceilings::{ReplicaCeiling, SetCeilings};
 pub use self::set_cordon::{DemoteBroker, SetCordon};
 pub use self::set_flags::SetFlags;
 pub use self::set_log_comparison::SetLogComparison;
@@ -183,6 +185,8 @@ table::commands! { context:
     RECORD_EVENT since 9: RecordEvent(_event: RecordEvent) => Ok(RecordEvent::decide());
     /// Removes the replicas that reassignments no longer need.
     DROP_REPLICAS since 10: DropReplicas(removal: DropReplicas) => Ok(removal.decide(context));
+    /// Stores bounds on the logs of replicas that are out of sync.
+    SET_CEILINGS since 11: SetCeilings(set: SetCeilings) => set.decide(context);
     /// Stores a new delegation token.
     CREATE_TOKEN since 10: CreateToken(token: DelegationToken) => tokens::create(context, token);
     /// Renews a delegation token, shortens its life or removes it.

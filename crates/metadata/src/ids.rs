@@ -147,12 +147,23 @@ impl FeatureLevel {
     pub const UNCOMPARED_REPLICAS: Self = Self(9);
     /// The level that records the order in which replicas leave the ISR.
     pub const DEPARTURES: Self = Self(10);
+    /// The level that stores bounds on the logs of replicas that are out of sync.
+    pub const CEILINGS: Self = Self(11);
+    /// The level that stores whether the controller's connection to the brokers has worked.
+    pub const UNLIMITED_WAIT: Self = Self(11);
     /// The level at which a replica is dropped only after one that stays has shown that it is alive.
     pub const CONFIRMED_REMOVALS: Self = Self(10);
     /// The level at which `apply` checks that an unclean election needs no request.
     pub const AUTOMATIC_ELECTIONS: Self = Self(10);
     /// The level at which the history records outages and recoveries, and is shared fairly.
     pub const FAIR_HISTORY: Self = Self(10);
+}
+
+impl LeaderEpoch {
+    /// Returns a number that each forced recovery or restore raises.
+    pub const fn generation(self) -> u32 {
+        self.0 / crate::apply::PARTITION_EPOCH_GAP
+    }
 }
 
 impl LogTime {

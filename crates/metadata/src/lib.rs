@@ -12,7 +12,7 @@
 //! - `wire`, `encoding`, `hash` and `snapshot`: serialisation and the state hash.
 //! - `liveness` and `balance`: broker sessions and periodic elections on the controller.
 //! - `quarantine`: keeping a sick broker out of its partitions.
-//! - `longest_log`: how the controller chooses the leader in an unclean election.
+//! - `longest_log` and `ceilings`: how the controller chooses the leader in an unclean election.
 //! - `min_isr`, `throttle` and `undo`: the configs that change during a copy, and are restored.
 //! - `moves`: the jobs that move replicas.
 //! - `size`, `budget` and `dedup_limits`: memory estimates and limits.
@@ -28,6 +28,7 @@ pub mod audit;
 pub mod balance;
 mod broker;
 mod budget;
+pub mod ceilings;
 mod changes;
 mod command;
 mod config;

@@ -10,12 +10,40 @@ use crate::image::Image;
 use crate::partition::{Partition, PartitionKey};
 use crate::wire::{wire_choice, wire_struct};
 
-/// Where a replica's log ends. Two logs with the same end have the same records.
+/// Where a replica's log ends. Two logs with the same end have the same records, apart from gaps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogEnd {
     /// The epoch of the last record, or `None` if the log has no records.
     pub epoch: Option<LeaderEpoch>,
     pub offset: u64,
+    /// Where a power cut has taken records from before the end, if that is known.
+    pub gap: Option<Gap>,
+}
+
+/// The start of a range of offsets that a log counts, but has no records for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Gap {
+    /// The epoch of the record before it, or `None` if there is none.
+    pub epoch: Option<LeaderEpoch>,
+    pub offset: u64,
+}
+
+impl LogEnd {
+    /// Returns the end of a log without a known gap.
+    pub const fn new(epoch: Option<LeaderEpoch>, offset: u64) -> Self {
+        Self {
+            epoch,
+            offset,
+            gap: None,
+        }
+    }
+
+    /// Returns the end of the records up to which the log is complete.
+    #[must_use]
+    pub fn before_gap(self) -> Self {
+        self.gap
+            .map_or(self, |gap| Self::new(gap.epoch, gap.offset))
+    }
 }
 
 /// Asks a broker where its log of a partition ends.
@@ -86,10 +114,18 @@ pub fn candidates(image: &Image, partition: &Partition) -> impl Iterator<Item = 
     replicas.into_iter()
 }
 
-/// Returns the absent replicas that an offline partition is waiting for.
+/// Whether only a clean election is safe, because nothing bounds what an eligible replica has.
+pub fn awaits_eligible(image: &Image, partition: &Partition) -> bool {
+    let mut clean = partition.isr.iter().chain(partition.eligible_replicas());
+    clean.any(|id| image.ceiling(partition, *id).is_none())
+}
+
+/// Returns the absent replicas that an offline partition is waiting for. Those with a ceiling may
+/// have nothing to add, so they are named only if there are no others.
 pub fn awaited(image: &Image, partition: &Partition) -> Vec<BrokerId> {
+    let awaits_eligible = awaits_eligible(image, partition);
     let is_awaited = |id: BrokerId| {
-        if partition.has_clean_replica() {
+        if awaits_eligible {
             partition.has_committed_records(id)
         } else {
             applies(image, partition) || partition.last_known_leader() == Some(id)
@@ -97,13 +133,18 @@ pub fn awaited(image: &Image, partition: &Partition) -> Vec<BrokerId> {
     };
     let mut replicas = partition.replicas.clone();
     replicas.retain(|id| is_awaited(*id) && !is_available(image, partition, *id));
+    let is_unbounded = |id: &BrokerId| image.ceiling(partition, *id).is_none();
+    if !awaits_eligible && replicas.iter().any(is_unbounded) {
+        replicas.retain(is_unbounded);
+    }
     replicas
 }
 
 /// Returns the last known leader, if it would be elected now without a comparison.
 pub fn returned_leader(image: &Image, partition: &Partition) -> Option<BrokerId> {
     let leader = partition.last_known_leader();
-    candidates(image, partition).find(|id| Some(*id) == leader && !partition.has_clean_replica())
+    candidates(image, partition)
+        .find(|id| Some(*id) == leader && !awaits_eligible(image, partition))
 }
 
 /// Whether the offline partition would have a leader without the comparison.
@@ -111,4 +152,11 @@ pub fn has_fallback(image: &Image, partition: &Partition) -> bool {
     returned_leader(image, partition).is_some()
         || (candidates(image, partition).next().is_some()
             && image.allows_unclean(partition.topic_id))
+}
+
+/// Whether the logs are searched for gaps. A topic that allows unclean elections fails over to
+/// replicas that have not crashed, and is in a hurry.
+pub fn may_follow_power_cut(image: &Image, partition: &Partition) -> bool {
+    let is_failover = partition.has_clean_replica() && image.allows_unclean(partition.topic_id);
+    partition.leader.is_none() && !is_failover
 }

@@ -184,6 +184,11 @@ impl BrokerClient {
         self.log_ends.as_ref()?.error(broker)
     }
 
+    /// Whether the controller is known to fail to get some of an online broker's log ends.
+    pub fn lacks_log_ends(&self, broker: &Broker) -> bool {
+        self.log_end_error(broker).is_some() || self.denied_rights(broker).is_some()
+    }
+
     /// Tests the rights on the topics that have changed, and returns the brokers for which it is
     /// still unknown whether they would report all their log ends.
     pub async fn test_rights(&self, image: &Image) -> BTreeSet<BrokerId> {

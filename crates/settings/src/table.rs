@@ -215,8 +215,8 @@ settings! {
     KAFKA_BROKERS_INTERVAL_MS = "kafka.brokers.interval-ms", Number(100, 3_600_000), "30000",
         "Interval between the controller's requests for all sizes; plans and listings also \
          trigger one";
-    KAFKA_BROKERS_ELECTION_WAIT_MS = "kafka.brokers.election-wait-ms", Number(0, 86_400_000), "300000",
-        "How long an automatic unclean election waits for a replica, or 12 times that in log recovery";
+    KAFKA_BROKERS_ELECTION_WAIT_MS = "kafka.brokers.election-wait-ms", Number(0, 86_400_000), "60000",
+        "How long a topic that allows unclean elections waits for its replicas after an outage";
     KAFKA_BROKERS_SECURITY_PROTOCOL = "kafka.brokers.security-protocol", OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), "",
         "Protocol of that listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; defaults to \
          SASL_SSL with a SASL user, otherwise to SSL if tls.kafka.mode enables TLS or a TLS file \

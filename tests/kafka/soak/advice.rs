@@ -118,7 +118,7 @@ impl Trial<'_> {
         }
         // The other choice is to wait, which is right unless the absent disks are gone for good.
         let is_final = (0..BROKERS).all(|id| self.is_up(id) || self.outages.is_wiped(id));
-        if is_final && report.contains("elect the longest remaining log") {
+        if is_final && report.contains("or give those up with") {
             // Afterwards, the wiped disks would seem to have the last copy of what the election lost.
             Box::pin(self.settle_disks(faulty)).await?;
             self.show("dmqctl partitions elect --unclean --all").await?;

@@ -31,6 +31,9 @@ pub struct ReplicaLogEnd {
     pub last_epoch: Option<u32>,
     /// The offset after its last record. Null if unknown.
     pub end_offset: Option<u64>,
+    /// The first offset of a gap, from which a power cut has taken records. Null if none was found.
+    #[serde(default)]
+    pub gap_offset: Option<u64>,
     /// Why the log end is unknown.
     pub error: Option<String>,
     /// Whether an unclean election would choose this replica now.

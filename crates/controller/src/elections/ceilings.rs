@@ -1,132 +1,161 @@
-//! Bounds the logs of fenced brokers, so that an election does not wait for a replica that has
-//! nothing to add.
-//!
-//! A replica that has left has no record that it acknowledged beyond where its leader's log ended
-//! afterwards. Unlike the time since it left, that holds however much a crash takes from the leader.
-//! What it copies while it is fenced does not count, which the guarantees except.
+//! Decides when to ask a leader for the [`Ceiling`] of a replica that is out of sync.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use dmq_metadata::log_dirs::ReplicaIndex;
+use dmq_metadata::ceilings::{Ceiling, ReplicaKey, is_absent};
 use dmq_metadata::longest_log::{LogEnd, applies};
-use dmq_metadata::{Broker, BrokerId, Image, LeaderEpoch, Partition, PartitionKey};
+use dmq_metadata::{BrokerId, FeatureLevel, Image, LeaderEpoch, Partition, ReplicaCeiling};
 
 use super::Questions;
 
 /// Lets the new leaders take over, and a broker that is shutting down stop fetching.
-const FIRST_DELAY: Duration = Duration::from_secs(2);
-/// Retries continue, because partitions can be created on a broker that is down.
+const ABSENT_DELAY: Duration = Duration::from_secs(2);
+/// A replica that runs may be about to catch up, and is then worth waiting for.
+const RUNNING_DELAY: Duration = Duration::from_mins(1);
 const BACKOFF_MAX: Duration = Duration::from_mins(5);
+const SCAN_INTERVAL: Duration = Duration::from_millis(500);
+/// Each partition adds this to the interval, which bounds the share of a core that scans take.
+const SCAN_INTERVAL_PER_PARTITION: Duration = Duration::from_micros(5);
 
+/// The replicas that have no ceiling from their current leader.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ceilings(BTreeMap<BrokerId, Absence>);
-
-#[derive(Clone, Debug)]
-struct Absence {
-    /// Any change replaces this row, so a return between two observations is noticed too.
-    broker: Arc<Broker>,
-    /// The replicas at the start of the absence.
-    replicas: ReplicaIndex,
-    ends: BTreeMap<PartitionKey, Ceiling>,
-    asked_at: Duration,
-    backoff: Duration,
+pub(super) struct Ceilings {
+    timers: BTreeMap<ReplicaKey, Timer>,
+    next_scan: Duration,
 }
 
-/// Where a leader's log ended.
 #[derive(Clone, Copy, Debug)]
-struct Ceiling {
-    end: LogEnd,
+struct Timer {
+    /// The timer starts over if either of these changes.
+    is_absent: bool,
     leader_epoch: LeaderEpoch,
-}
-
-impl Ceiling {
-    /// Whether a log that ends at `end` has every acknowledged record that this leader had. One that
-    /// ends in an epoch between its last record and its leadership may have diverged from it.
-    fn is_reached_by(self, end: LogEnd) -> bool {
-        // A log whose records have all expired has no epoch.
-        let epochs = end.epoch.zip(self.end.epoch);
-        end.offset >= self.end.offset
-            && epochs.is_none_or(|(own, last)| own == last || own >= self.leader_epoch)
-    }
-}
-
-impl Absence {
-    /// Whether a move has added the replica during the absence, so that it cannot have any records.
-    /// The same is not true of a replica that was adopted after a restore.
-    fn is_empty_in(&self, partition: &Partition) -> bool {
-        let id = self.broker.id;
-        !partition.original().contains(&id) && !self.replicas.contains(id, partition.key())
-    }
-
-    fn is_current(&self, image: &Image) -> bool {
-        let row = image.broker(self.broker.id);
-        row.is_some_and(|row| Arc::ptr_eq(row, &self.broker))
-    }
+    /// `None` once the leader has confirmed the stored ceiling.
+    due_at: Option<Duration>,
+    backoff: Duration,
+    is_asked: bool,
 }
 
 impl Ceilings {
+    /// Returns how long the next scan is overdue.
+    pub(super) fn delay(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.next_scan)
+    }
+
     /// Returns the questions for the leaders that are due.
     pub(super) fn ask(&mut self, image: &Image, now: Duration) -> Questions {
-        let mut questions = Questions::new();
-        self.0.retain(|_, absence| absence.is_current(image));
-        for broker in image.brokers().filter(|it| it.fenced && it.kafka.is_some()) {
-            let absence = self.0.entry(broker.id).or_insert_with(|| Absence {
-                broker: Arc::clone(broker),
-                replicas: image.replica_index(),
-                ends: BTreeMap::new(),
-                asked_at: now,
-                backoff: FIRST_DELAY,
-            });
-            if now < absence.asked_at + absence.backoff {
-                continue;
-            }
-            absence.asked_at = now;
-            absence.backoff = (absence.backoff * 2).min(BACKOFF_MAX);
-            for row in image.partitions_on(broker.id, None) {
-                if let Some(leader) = row.leader
-                    && !absence.is_empty_in(row)
-                    && !absence.ends.contains_key(&row.key())
-                    && applies(image, row)
-                {
-                    questions.entry(leader).or_default().push(row.key().into());
-                }
-            }
+        if image.feature_level() < FeatureLevel::CEILINGS || now < self.next_scan {
+            return Questions::new();
         }
-        for keys in questions.values_mut() {
-            keys.sort_unstable();
-            keys.dedup();
+        let partitions = u32::try_from(image.counts().partitions).unwrap_or(u32::MAX);
+        self.next_scan = now + SCAN_INTERVAL + SCAN_INTERVAL_PER_PARTITION * partitions;
+        let before = std::mem::take(&mut self.timers);
+        let mut due = BTreeSet::new();
+        for (partition, leader, broker) in unmeasured(image) {
+            let replica = (partition.key(), broker);
+            let new = Timer::start(image, partition, broker, now);
+            let mut timer = before
+                .get(&replica)
+                .copied()
+                .filter(|old| old.continues_as(new));
+            let timer = timer.get_or_insert(new);
+            if timer.fire(now) {
+                due.insert((leader, partition.key()));
+            }
+            self.timers.insert(replica, *timer);
+        }
+        let mut questions = Questions::new();
+        for (leader, key) in due {
+            questions.entry(leader).or_default().push(key.into());
         }
         questions
     }
 
-    /// Stores where the log of the partition's leader ends.
-    pub(super) fn record(&mut self, partition: &Partition, end: LogEnd) {
-        let leader_epoch = partition.leader_epoch;
-        for id in &partition.replicas {
-            if let Some(absence) = self.0.get_mut(id) {
-                absence
-                    .ends
-                    .entry(partition.key())
-                    .or_insert(Ceiling { end, leader_epoch });
+    /// Returns the ceilings to store, now that the partition's leader has reported its log's end.
+    ///
+    /// A stored one is replaced only if this leader does not reach it, as after an unclean election.
+    /// The older a ceiling is, the likelier the records below it have been flushed.
+    pub(super) fn record(
+        &mut self,
+        image: &Image,
+        partition: &Partition,
+        end: LogEnd,
+    ) -> Vec<ReplicaCeiling> {
+        let ceiling = Ceiling {
+            leader_epoch: partition.leader_epoch,
+            end_offset: end.offset,
+            last_epoch: end.epoch,
+        };
+        let mut replicas = Vec::new();
+        for &broker_id in &partition.replicas {
+            let timer = self.timers.get_mut(&(partition.key(), broker_id));
+            let Some(timer) = timer.filter(|timer| timer.is_asked) else {
+                continue;
+            };
+            let stored = image.ceiling(partition, broker_id);
+            if stored.is_some_and(|stored| stored.is_reached_by(end)) {
+                timer.due_at = None;
+                continue;
             }
+            replicas.push(ReplicaCeiling {
+                topic_id: partition.topic_id,
+                partition_id: partition.partition_id,
+                partition_epoch: partition.partition_epoch,
+                broker_id,
+                ceiling,
+            });
+        }
+        replicas
+    }
+}
+
+impl Timer {
+    fn start(image: &Image, partition: &Partition, broker: BrokerId, now: Duration) -> Self {
+        let is_absent = is_absent(image, partition, broker);
+        let delay = if is_absent {
+            ABSENT_DELAY
+        } else {
+            RUNNING_DELAY
+        };
+        Self {
+            is_absent,
+            leader_epoch: partition.leader_epoch,
+            due_at: Some(now + delay),
+            backoff: ABSENT_DELAY,
+            is_asked: false,
         }
     }
 
-    /// Whether a log that ends at `end` is known to have all that the absent replica has.
-    pub(super) fn is_covered(
-        &self,
-        image: &Image,
-        partition: &Partition,
-        absent: BrokerId,
-        end: LogEnd,
-    ) -> bool {
-        let absence = self.0.get(&absent).filter(|it| it.is_current(image));
-        absence.is_some_and(|absence| {
-            let ceiling = absence.ends.get(&partition.key());
-            absence.is_empty_in(partition)
-                || ceiling.is_some_and(|ceiling| ceiling.is_reached_by(end))
-        })
+    fn continues_as(self, new: Self) -> bool {
+        (self.is_absent, self.leader_epoch) == (new.is_absent, new.leader_epoch)
     }
+
+    /// Returns whether the leader is to be asked now, and schedules the retry.
+    fn fire(&mut self, now: Duration) -> bool {
+        self.is_asked = self.due_at.is_some_and(|due_at| now >= due_at);
+        if self.is_asked {
+            self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
+            self.due_at = Some(now + self.backoff);
+        }
+        self.is_asked
+    }
+}
+
+/// Iterates over the replicas that are out of sync and have no ceiling from their current leader,
+/// each after its partition and that leader.
+fn unmeasured(image: &Image) -> impl Iterator<Item = (&Partition, BrokerId, BrokerId)> {
+    let degraded = image
+        .partitions()
+        .filter(|partition| partition.isr.len() < partition.replicas.len())
+        .filter(|partition| applies(image, partition))
+        .filter_map(|partition| Some((&**partition, partition.leader?)));
+    degraded.flat_map(move |(partition, leader)| {
+        let is_unmeasured = move |broker: &BrokerId| {
+            let stored = image.ceiling(partition, *broker);
+            !partition.is_in_sync(*broker)
+                && stored.is_none_or(|stored| stored.leader_epoch != partition.leader_epoch)
+        };
+        let replicas = partition.replicas.iter().copied().filter(is_unmeasured);
+        replicas.map(move |broker| (partition, leader, broker))
+    })
 }

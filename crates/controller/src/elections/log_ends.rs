@@ -3,6 +3,8 @@
 //! Where two logs diverge, the one that was current more recently wins. Another wins only if it
 //! extends that log. A later epoch alone proves nothing: its records may never have been committed,
 //! while a leader after it has committed older ones at the same offsets.
+//!
+//! A log with a gap that another replica can fill counts as ending at that gap.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,10 +12,7 @@ use std::collections::BTreeMap;
 use dmq_metadata::longest_log::{
     Coverage, Epochs, LogChoice, LogEnd, Question, candidates, epochs, returned_leader,
 };
-use dmq_metadata::{
-    BrokerId, Departure, Image, LeaderEpoch, PARTITION_EPOCH_GAP, Partition, PartitionKey,
-    minimum_isr,
-};
+use dmq_metadata::{BrokerId, Departure, Image, LeaderEpoch, Partition, PartitionKey, minimum_isr};
 
 /// The log ends that brokers have reported.
 #[derive(Clone, Debug, Default)]
@@ -84,13 +83,9 @@ impl LogEnds {
 
     /// Returns the best leader by what is known, or `None` if there is no candidate.
     pub fn choose(&self, image: &Image, partition: &Partition) -> Option<LogChoice> {
-        let (mut known, mut unknown) = (Vec::new(), Vec::new());
-        for id in candidates(image, partition) {
-            match self.get(image, partition, id) {
-                Some(end) => known.push((id, end)),
-                None => unknown.push(id),
-            }
-        }
+        let known = self.comparable(image, partition);
+        let is_unknown = |id: &BrokerId| self.get(image, partition, *id).is_none();
+        let unknown: Vec<BrokerId> = candidates(image, partition).filter(is_unknown).collect();
         let with_data = known.iter().filter(|(_, end)| end.offset > 0).count();
         let unknown_leader = returned_leader(image, partition).filter(|id| unknown.contains(id));
         let guess = if with_data == 0 {
@@ -119,10 +114,25 @@ impl LogEnds {
         })
     }
 
-    /// Returns the end of the best log that is known, and the logs that might still beat it.
-    fn compare(&self, image: &Image, partition: &Partition) -> (Option<LogEnd>, Undecided) {
+    /// Returns the known logs of the candidates, without gaps. A gap that no other log fills costs
+    /// nothing, so the records after it count.
+    fn comparable(&self, image: &Image, partition: &Partition) -> Vec<(BrokerId, LogEnd)> {
         let known = |id| Some((id, self.get(image, partition, id)?));
         let mut logs: Vec<_> = candidates(image, partition).filter_map(known).collect();
+        let complete_to = logs.iter().map(|(_, end)| end.before_gap().offset).max();
+        for (_, end) in &mut logs {
+            *end = if Some(end.before_gap().offset) < complete_to {
+                end.before_gap()
+            } else {
+                LogEnd::new(end.epoch, end.offset)
+            };
+        }
+        logs
+    }
+
+    /// Returns the end of the best log that is known, and the logs that might still beat it.
+    fn compare(&self, image: &Image, partition: &Partition) -> (Option<LogEnd>, Undecided) {
+        let mut logs = self.comparable(image, partition);
         let latest = logs.iter().filter_map(|(_, end)| end.epoch).max();
         let departures = known_departures(partition, latest.unwrap_or_default());
         logs.sort_by_key(|(id, end)| Reverse(recency(departures, *id, *end)));
@@ -146,8 +156,7 @@ type Undecided = BTreeMap<BrokerId, LeaderEpoch>;
 /// Returns no departures if the quorum was restored or recovered after the `latest` record. The ISR
 /// that the replicas have left was then that of a backup, which may be long out of date.
 fn known_departures(partition: &Partition, latest: LeaderEpoch) -> &[Departure] {
-    let incarnation = |epoch: LeaderEpoch| epoch.0 / PARTITION_EPOCH_GAP;
-    if incarnation(latest) < incarnation(partition.leader_epoch) {
+    if latest.generation() < partition.leader_epoch.generation() {
         return &[];
     }
     &partition.departures

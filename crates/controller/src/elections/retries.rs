@@ -29,14 +29,9 @@ impl ElectionRetries {
     /// or an additional partition starts over, because the cause of the failures may not apply to it.
     pub(super) fn start(&mut self, image: &Image, questions: &mut Questions, now: Duration) {
         let before = std::mem::take(&mut self.0);
-        let is_offline = |key: &PartitionKey| {
-            image
-                .partition(key.0, key.1)
-                .is_some_and(|it| it.leader.is_none())
-        };
         questions.retain(|id, keys| {
-            let partitions: BTreeSet<_> = keys.iter().map(|it| it.key).filter(is_offline).collect();
-            let Some(broker) = image.broker(*id).filter(|_| !partitions.is_empty()) else {
+            let partitions: BTreeSet<_> = keys.iter().map(|it| it.key).collect();
+            let Some(broker) = image.broker(*id) else {
                 return true;
             };
             let epoch = broker.epoch;
@@ -157,10 +152,7 @@ mod tests {
 
     #[test]
     fn progress_a_restart_or_another_partition_starts_over() {
-        const END: LogEnd = LogEnd {
-            epoch: None,
-            offset: 0,
-        };
+        const END: LogEnd = LogEnd::new(None, 0);
         let changes: [fn(&mut Rounds); 4] = [
             |it| it.found.failed.clear(),
             |it| it.found.ends.push((BROKER, key(0).into(), END)),

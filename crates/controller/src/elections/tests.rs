@@ -8,30 +8,41 @@ use dmq_metadata::events::EventKind;
 use dmq_metadata::fixtures::{
     Cluster, assigned, brokers, by_name, kafka_broker, reassign, serving_at, set,
 };
-use dmq_metadata::longest_log::LogEnd;
+use dmq_metadata::longest_log::{Gap, LogEnd};
 use dmq_metadata::reassignment::waits;
 use dmq_metadata::{
     AssignDirectories, Batch, BrokerId, BrokerIncarnation, Command, DirectoryAssignment,
     DirectoryId, Election, Envelope, FeatureLevel, LeaderEpoch, LogTime, MIN_INSYNC_REPLICAS,
-    PartitionId, RejectionCode, SetLogComparison, SetQuarantine, UpdateLeader, audit, balance,
+    PartitionId, RejectionCode, SetLogComparison, SetQuarantine, UnregisterBroker, UpdateLeader,
+    audit, balance,
 };
 use uuid::Uuid;
 
-use super::Questions;
-use super::elector::Elector;
+use super::{ConnectionSettings, Elections, Found, LogEnds, Questions, RoundPlan};
 use crate::fixtures::{Node, restart};
 use crate::removals::Removals;
 
+mod ceilings;
 mod divergence;
 mod rounds;
 
-const TIMEOUT: u64 = 300;
+const TIMEOUT: u64 = 60;
+const YEAR: u64 = 365 * 24 * 3_600;
+const CONNECTION: ConnectionSettings = ConnectionSettings {
+    is_automatic: true,
+    has_listener: true,
+    has_worked: true,
+    election_wait: Duration::from_secs(TIMEOUT),
+};
 const UNCLEAN: &str = "unclean.leader.election.enable";
 
 /// The topic `t` on brokers 1 to 3, with a minimum ISR of 2.
 struct Scene {
     cluster: Cluster,
-    elector: Elector,
+    elections: Elections,
+    connection: ConnectionSettings,
+    /// Whether brokers that do not respond deny the request, rather than being unreachable.
+    denies: bool,
     /// What each broker responds, if anything.
     logs: [Option<LogEnd>; 3],
     /// What each broker responds to a question about an earlier epoch.
@@ -42,11 +53,11 @@ struct Scene {
 
 fn end(epoch: u32, offset: u64) -> LogEnd {
     let epoch = (offset > 0).then_some(LeaderEpoch(epoch));
-    LogEnd { epoch, offset }
+    LogEnd::new(epoch, offset)
 }
 
 fn compare(enabled: bool) -> Command {
-    Command::SetLogComparison(SetLogComparison { enabled })
+    Command::SetLogComparison(SetLogComparison::to(enabled))
 }
 
 fn elect(topic: &str, partition: u32, election: Election) -> Command {
@@ -72,7 +83,9 @@ impl Scene {
         cluster.expect(set("t", MIN_INSYNC_REPLICAS, "2"));
         Self {
             cluster,
-            elector: Elector::default(),
+            elections: Elections::default(),
+            connection: CONNECTION,
+            denies: false,
             logs: [end(0, 5), end(0, 8), end(0, 9)].map(Some),
             earlier_parts: [None; 3],
             event: String::new(),
@@ -81,9 +94,22 @@ impl Scene {
 
     fn new() -> Self {
         let mut scene = Self::at(FeatureLevel::MAX);
-        scene.run(compare(true));
         scene.tick(0);
         scene
+    }
+
+    /// The controller has never had a response from a broker.
+    fn with_untried_connection() -> Self {
+        let mut scene = Self::at(FeatureLevel::MAX);
+        scene.connection.has_worked = false;
+        scene.tick(0);
+        scene
+    }
+
+    /// All nodes restart, and have yet to hear from a broker.
+    fn restart_nodes(&mut self) {
+        self.elections = Elections::default();
+        self.connection.has_worked = false;
     }
 
     fn run(&mut self, command: Command) {
@@ -157,13 +183,13 @@ impl Scene {
         scene
     }
 
-    /// Both followers die, and by second 2 the leader has reported a log that ends at `offset`.
+    /// Both followers die, and by second 3 the leader has reported a log that ends at `offset`.
     fn with_lonely_leader(offset: u64) -> Self {
         let mut scene = Self::new();
         scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
         scene.run(Command::FenceBrokers(scene.cluster.sessions(&[2, 3])));
         scene.logs = [Some(end(0, offset)); 3];
-        assert_eq!([scene.tick(0), scene.tick(2)], [Some(1); 2]);
+        assert_eq!([scene.tick(1), scene.tick(3)], [Some(1); 2]);
         scene
     }
 
@@ -176,35 +202,49 @@ impl Scene {
         self.cluster.unfence(1);
     }
 
-    fn ask(&mut self, now: Duration) {
-        let questions = self.elector.observe(&self.cluster.image, now);
-        self.respond(questions);
-    }
-
-    /// Runs one round of a node that is not the controller.
-    fn stand_by(&mut self, second: u64) {
-        let now = Duration::from_secs(second);
-        let questions = self.elector.stand_by(&self.cluster.image, now);
-        self.respond(questions);
-    }
-
-    fn respond(&mut self, questions: Questions) {
-        let image = &self.cluster.image;
+    fn respond(&self, questions: Questions) -> Found {
+        let mut found = Found::default();
         for (broker, keys) in questions {
             let logs = keys[0].up_to.map_or(self.logs, |_| self.earlier_parts);
-            if let Some(end) = logs[broker.0 as usize - 1] {
-                self.elector.record(image, broker, keys[0], end);
+            match logs[broker.0 as usize - 1] {
+                Some(end) => found.ends.push((broker, keys[0], end)),
+                None if self.denies => _ = found.denied.insert(keys[0].key.0),
+                None => _ = found.failed.insert(broker),
             }
+        }
+        found
+    }
+
+    /// Runs one round of the controller, and returns what it asked and what it proposes.
+    fn round(&mut self, second: u64) -> (Questions, Vec<Command>) {
+        let mut node = Node::controller(self.cluster.clone());
+        node.now = Duration::from_secs(second);
+        let local = node.local();
+        match self.elections.start_round(local, Some(self.connection)) {
+            RoundPlan::Configure(command) => {
+                self.run(command);
+                self.round(second)
+            }
+            RoundPlan::Ask(questions) => {
+                let found = self.respond(questions.clone());
+                (questions, self.elections.finish_round(local, found, local))
+            }
+            RoundPlan::StandBy => Default::default(),
         }
     }
 
     /// Runs one round of the controller, and returns the leader.
     fn tick(&mut self, second: u64) -> Option<u32> {
-        let [now, timeout] = [second, TIMEOUT].map(Duration::from_secs);
-        self.ask(now);
-        let operations = self.elector.due(&self.cluster.image, now, timeout);
-        self.run(Command::Batch(Batch { operations }));
+        for command in self.round(second).1 {
+            self.run(command);
+        }
         self.leader()
+    }
+
+    /// Runs rounds for long enough that every timeout ends, and returns the leader.
+    fn wait(&mut self, start: u64) -> Option<u32> {
+        let leaders = [0, 10, 20, YEAR].map(|later| self.tick(start + later));
+        leaders[3]
     }
 
     fn leader(&self) -> Option<u32> {
@@ -219,10 +259,7 @@ impl Scene {
 
 #[test]
 fn of_replicas_that_left_together_the_longest_log_wins() {
-    let expired = |offset| LogEnd {
-        epoch: None,
-        offset,
-    };
+    let expired = |offset| LogEnd::new(None, offset);
     for (logs, winner) in [
         ([end(0, 5), end(0, 9), end(0, 9)], 2),
         ([end(1, 90), end(2, 8), end(2, 9)], 3),
@@ -244,7 +281,31 @@ fn of_replicas_that_left_together_the_longest_log_wins() {
 }
 
 #[test]
-fn timeout_elects_by_what_is_known() {
+fn log_with_a_gap_wins_only_if_no_other_fills_it() {
+    let gapped = |from, offset| LogEnd {
+        gap: Some(Gap {
+            epoch: end(0, from).epoch,
+            offset: from,
+        }),
+        ..end(0, offset)
+    };
+    for (logs, winner) in [
+        ([gapped(52, 99), end(0, 98), end(0, 97)], 2),
+        ([gapped(52, 98), end(0, 40), end(0, 98)], 3),
+        ([gapped(0, 98), end(0, 1), end(0, 0)], 2),
+        ([gapped(52, 99), gapped(60, 98), end(0, 55)], 2),
+        ([end(0, 52), end(0, 40), gapped(52, 99)], 3),
+        ([gapped(52, 103), gapped(52, 108), end(0, 40)], 2),
+    ] {
+        let mut scene = Scene::new();
+        scene.logs = logs.map(Some);
+        scene.crash(&[1, 2, 3]);
+        assert_eq!(scene.tick(0), Some(winner), "{logs:?}");
+    }
+}
+
+#[test]
+fn timeout_of_a_topic_that_allows_unclean_elections_elects_by_what_is_known() {
     let (partial, skipped) = ("that responded", "; 1 did not compare logs");
     for (offsets, winner, event) in [
         ([None, None, None], 1, skipped),
@@ -254,8 +315,10 @@ fn timeout_elects_by_what_is_known() {
         ([None, Some(4), None], 1, skipped),
     ] {
         let mut scene = Scene::new();
+        scene.run(set("t", UNCLEAN, "true"));
         scene.logs = offsets.map(|it| it.map(|offset| end(0, offset)));
         scene.crash(&[1, 2, 3]);
+        scene.elections = Elections::default();
         let leaders = [0, TIMEOUT - 1, TIMEOUT].map(|second| scene.tick(second));
         assert_eq!(leaders, [None, None, Some(winner)], "{offsets:?}");
         scene.expect_event(event);
@@ -263,28 +326,25 @@ fn timeout_elects_by_what_is_known() {
 }
 
 #[test]
-fn wait_starts_only_when_the_last_leader_is_back() {
-    let mut scene = Scene::new();
-    scene.crash(&[2]);
-    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
-    scene.cluster.unfence(1);
-    assert_eq!(
-        [scene.tick(9_000), scene.tick(9_000 + TIMEOUT)],
-        [None, Some(2)]
-    );
+fn late_replica_is_awaited_without_limit() {
+    for online in [&[1, 2][..], &[1], &[2]] {
+        let mut scene = Scene::new();
+        scene.crash(online);
+        assert_eq!(scene.wait(0), None, "{online:?}");
+        scene.run(Command::UnfenceBrokers(scene.cluster.sessions(&[1, 2, 3])));
+        assert_eq!(scene.tick(2 * YEAR), Some(3));
+    }
 }
 
 #[test]
-fn timeout_runs_from_the_end_of_log_recovery_up_to_a_limit() {
-    let limit = 12 * TIMEOUT;
-    for (last_seen, due) in [(1_000, 1_000 + TIMEOUT), (limit - 1, limit)] {
-        let mut scene = Scene::new();
-        scene.crash(&[1, 2]);
-        scene.elector.starting.insert(BrokerId(3));
-        assert_eq!([scene.tick(0), scene.tick(last_seen)], [None, None]);
-        scene.elector.starting.clear();
-        assert_eq!([scene.tick(due - 1), scene.tick(due)], [None, Some(2)]);
-    }
+fn unregistered_replica_is_not_awaited() {
+    let mut scene = Scene::new();
+    scene.crash(&[1, 2]);
+    scene.run(Command::UnregisterBroker(UnregisterBroker {
+        broker_id: BrokerId(3),
+        force: true,
+    }));
+    assert_eq!(scene.tick(0), Some(2));
 }
 
 #[test]
@@ -293,7 +353,7 @@ fn absent_eligible_replica_is_awaited_without_limit() {
     scene.cut_power();
     scene.register(1);
     scene.cluster.unfence(1);
-    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
+    assert_eq!(scene.wait(0), None);
 }
 
 #[test]
@@ -305,113 +365,6 @@ fn topic_that_allows_unclean_elections_fails_over_at_once() {
     scene.cluster.fence(1);
     assert_eq!(balance::unclean_elections(&scene.cluster.image).count(), 0);
     assert_eq!(scene.tick(0), Some(3));
-}
-
-#[test]
-fn replica_that_left_earlier_is_awaited_only_if_it_may_have_more() {
-    for (unclean, timeout) in [("false", TIMEOUT), ("true", 60)] {
-        for (before, after, wait) in [(0, 0, 0), (5, 5, 0), (5, 9, 0), (5, 4, timeout)] {
-            let mut scene = Scene::with_lonely_leader(before);
-            scene.run(set("t", UNCLEAN, unclean));
-            scene.crash_leader(after);
-            assert_eq!(scene.tick(10).is_some(), wait == 0, "{before} to {after}");
-            assert_eq!(scene.tick(10 + wait), Some(1));
-        }
-    }
-}
-
-#[test]
-fn new_controller_knows_which_replicas_have_nothing_to_add() {
-    for (after, leader) in [(5, Some(1)), (4, None)] {
-        let mut scene = Scene::with_lonely_leader(5);
-        scene.elector = Elector::default();
-        for second in 3..10 {
-            scene.stand_by(second);
-        }
-        scene.crash_leader(after);
-        assert_eq!(scene.tick(10), leader);
-    }
-}
-
-#[test]
-fn leaders_are_asked_once_about_a_fenced_broker_and_with_a_backoff_if_that_fails() {
-    let rounds_with_questions = |scene: &mut Scene| {
-        let mut ask = |second| {
-            scene
-                .elector
-                .observe(&scene.cluster.image, Duration::from_secs(second))
-        };
-        (3..100).filter(|second| !ask(*second).is_empty()).count()
-    };
-    let mut scene = Scene::with_lonely_leader(5);
-    assert_eq!(rounds_with_questions(&mut scene), 0);
-    scene.elector = Elector::default();
-    assert_eq!(rounds_with_questions(&mut scene), 5);
-}
-
-#[test]
-fn early_election_never_passes_over_a_longer_log() {
-    let mut early = 0;
-    for seed in 0..200 {
-        let mut rng = Rng::new(seed);
-        let mut scene = Scene::with_lonely_leader(5);
-        let mut written = 5;
-        for second in 3..10 {
-            written += rng.between(0, 2);
-            scene.logs[0] = Some(end(0, written));
-            match rng.below(8) {
-                0 => scene.elector = Elector::default(),
-                // The follower catches up between two rounds.
-                1 => {
-                    scene.cluster.unfence(2);
-                    scene.logs[1] = scene.logs[0];
-                    scene.cluster.fence(2);
-                }
-                2 => scene.stand_by(second),
-                _ => {}
-            }
-            scene.tick(second);
-        }
-        scene.crash_leader(rng.between(4, written));
-        if scene.tick(10).is_some() {
-            assert!(
-                scene.logs.iter().all(|it| *it <= scene.logs[0]),
-                "seed {seed}"
-            );
-            early += 1;
-        }
-    }
-    assert!(early > 20, "only {early} early elections");
-}
-
-#[test]
-fn empty_log_in_the_last_leaders_own_directory_waits_only_for_the_timeout() {
-    let mut scene = Scene::new();
-    scene.logs[0] = Some(end(0, 0));
-    scene.crash(&[1]);
-    let leaders = [0, TIMEOUT - 1, TIMEOUT].map(|second| scene.tick(second));
-    assert_eq!(leaders, [None, None, Some(1)]);
-}
-
-#[test]
-fn new_controller_knows_that_the_last_leader_has_its_own_directory() {
-    let mut scene = Scene::new();
-    scene.logs[0] = Some(end(0, 0));
-    scene.elector = Elector::default();
-    scene.stand_by(0);
-    scene.crash(&[1]);
-    scene.stand_by(0);
-    let leaders = [0, TIMEOUT - 1, TIMEOUT].map(|second| scene.tick(second));
-    assert_eq!(leaders, [None, None, Some(1)]);
-}
-
-#[test]
-fn disks_that_are_replaced_between_two_rounds_are_noticed() {
-    let mut scene = Scene::new();
-    scene.crash(&[]);
-    scene.wipe(2);
-    scene.wipe(1);
-    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
 }
 
 #[test]
@@ -436,7 +389,7 @@ fn new_disks_wait_for_absent_replicas_until_the_topic_allows_the_loss() {
     scene.wipe(2);
     scene.wipe(1);
     assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
-    scene.elector = Elector::default();
+    scene.restart_nodes();
     assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
     scene.run(set("t", UNCLEAN, "true"));
     assert_eq!(scene.tick(9_000), Some(1));
@@ -456,31 +409,50 @@ fn topic_that_allows_unclean_elections_waits_a_minute_only_after_an_outage() {
 }
 
 #[test]
-fn denial_shortens_the_wait() {
-    let mut scene = Scene::new();
-    scene.logs = [None; 3];
-    scene.crash(&[1, 2]);
-    scene.elector.denied.insert(scene.cluster.topic("t").id);
-    assert_eq!([scene.tick(0), scene.tick(5)], [None, Some(1)]);
+fn failed_connection_ends_the_wait_only_if_it_has_never_worked() {
+    for (denies, due) in [(true, 5), (false, 10)] {
+        for (mut scene, leader) in [
+            (Scene::with_untried_connection(), Some(1)),
+            (Scene::new(), None),
+        ] {
+            scene.restart_nodes();
+            (scene.logs, scene.denies) = ([None; 3], denies);
+            scene.crash(&[1, 2]);
+            let leaders = [0, 4, due].map(|second| scene.tick(second));
+            assert_eq!(leaders, [None, None, leader], "{denies}");
+            assert_eq!(scene.wait(due), leader);
+        }
+    }
 }
 
 #[test]
-fn unreachable_broker_is_not_awaited_but_an_absent_one_is_while_any_responds() {
-    for (online, unreachable, leader) in [
-        (&[1, 2, 3][..], &[3][..], Some(2)),
-        (&[1, 2, 3], &[1], Some(3)),
-        (&[1, 2], &[1, 2], Some(1)),
-        (&[1, 2], &[2], None),
-    ] {
-        let mut scene = Scene::new();
-        for id in unreachable {
-            scene.logs[*id as usize - 1] = None;
-        }
-        scene.crash(online);
-        assert_eq!(scene.tick(0), None);
-        scene.elector.unreachable = unreachable.iter().copied().map(BrokerId).collect();
-        assert_eq!(scene.tick(1), leader, "{online:?} {unreachable:?}");
-    }
+fn unreachable_broker_is_awaited_while_any_other_responds() {
+    let mut scene = Scene::with_untried_connection();
+    scene.logs[2] = None;
+    scene.crash(&[1, 2, 3]);
+    assert_eq!(scene.wait(0), None);
+}
+
+#[test]
+fn connection_that_has_lost_its_listener_is_given_up_only_while_no_partition_waits() {
+    let mut scene = Scene::new();
+    scene.crash(&[1, 2]);
+    scene.restart_nodes();
+    scene.connection.has_listener = false;
+    assert_eq!(scene.wait(0), None);
+    scene.cluster.unfence(3);
+    assert_eq!(scene.wait(YEAR), Some(3));
+    let stored = scene.cluster.image.log_comparison();
+    assert_eq!(stored, SetLogComparison::to(false));
+}
+
+#[test]
+fn level_10_waits_without_limit_too() {
+    let mut scene = Scene::at(FeatureLevel(10));
+    scene.tick(0);
+    scene.logs = [None; 3];
+    scene.crash(&[1, 2]);
+    assert_eq!(scene.wait(0), None);
 }
 
 #[test]
@@ -500,10 +472,11 @@ fn changed_move_keeps_the_added_replicas_until_their_logs_are_compared() {
         let mut scene = Scene::growing();
         scene.crash(&[1, 2]);
         scene.run(reassign("t", 0, target));
-        let leaders = [scene.tick(0), scene.tick(TIMEOUT)];
-        assert_eq!(leaders, [None, Some(2)], "{target:?}");
-
+        assert_eq!(scene.tick(0), None, "{target:?}");
+        scene.logs[2] = Some(end(0, 0));
         scene.cluster.unfence(3);
+        assert_eq!(scene.tick(1), Some(2), "{target:?}");
+
         scene.cluster.set_isr("t", 0, &[2]);
         scene.cluster.set_isr("t", 0, &[&[2], last].concat());
         scene.heartbeat(1);
@@ -580,9 +553,8 @@ fn cancelled_move_that_leaves_nothing_to_compare_elects_the_last_leader() {
 fn election_without_a_current_choice_is_rejected() {
     let mut scene = Scene::new();
     scene.crash(&[1, 2, 3]);
-    scene.ask(Duration::ZERO);
     let partition = scene.cluster.partition("t", 0);
-    let choice = scene.elector.ends.choose(&scene.cluster.image, &partition);
+    let choice = LogEnds::default().choose(&scene.cluster.image, &partition);
     let stale = elect("t", 0, Election::LongestLog(choice.unwrap()));
     let mut old = Scene::at(FeatureLevel::STORED_HOLDS).cluster;
     assert_eq!(
@@ -607,37 +579,17 @@ fn automatic_election_is_rejected_once_the_topic_forbids_it() {
         scene.cluster.set_isr("t", 0, &[1]);
         scene.cluster.fence(1);
         scene.run(set("t", UNCLEAN, "true"));
-        scene.ask(Duration::ZERO);
-        let image = &scene.cluster.image;
-        let mut operations = scene.elector.due(image, Duration::ZERO, Duration::ZERO);
-        operations.extend(balance::unclean_elections(image));
-        let election = Command::Batch(Batch { operations });
+        let election = if compares_logs {
+            scene.round(0).1.remove(0)
+        } else {
+            let operations = balance::unclean_elections(&scene.cluster.image).collect();
+            Command::Batch(Batch { operations })
+        };
         for (is_allowed, has_leader) in [("false", false), ("true", true)] {
             scene.run(set("t", UNCLEAN, is_allowed));
             scene.run(election.clone());
             assert_eq!(scene.leader().is_some(), has_leader, "{compares_logs}");
         }
-    }
-}
-
-#[test]
-fn replica_that_was_added_while_its_broker_was_down_is_not_awaited() {
-    for (was_alive, leader) in [(false, Some(2)), (true, None)] {
-        let mut scene = Scene::new();
-        scene.run(reassign("t", 0, &[1, 2]));
-        scene.heartbeat(1);
-        scene.cluster.fence(3);
-        scene.tick(0);
-        scene.run(reassign("t", 0, &[1, 2, 3]));
-        if was_alive {
-            scene.cluster.unfence(3);
-        }
-        scene.run(Command::FenceBrokers(scene.cluster.sessions(&[1, 2, 3])));
-        for id in [1, 2] {
-            scene.register(id);
-            scene.cluster.unfence(id);
-        }
-        assert_eq!(scene.tick(1), leader);
     }
 }
 
@@ -681,13 +633,13 @@ fn longest_log_wins_despite_further_crashes_and_failovers() {
         let (mut rng, mut scene) = (Rng::new(seed), Scene::new());
         scene.run(set("t", UNCLEAN, &rng.once_in(2).to_string()));
         scene.cut_power();
-        let leader = (0..TIMEOUT).find_map(|step| {
+        let leader = (0..5 * TIMEOUT).find_map(|step| {
             let leader = scene.tick(step / 10);
             if leader.is_some() {
                 return leader;
             }
             if rng.once_in(5) {
-                scene.elector = Elector::default();
+                scene.restart_nodes();
             }
             let id = 1 + rng.scaled(3);
             scene.cluster.fence(id);

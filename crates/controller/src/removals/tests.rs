@@ -17,7 +17,7 @@ struct Scene {
 impl Scene {
     fn at(level: FeatureLevel, enabled: bool) -> Self {
         let mut cluster = serving_at(level, 4);
-        cluster.expect(Command::SetLogComparison(SetLogComparison { enabled }));
+        cluster.expect(Command::SetLogComparison(SetLogComparison::to(enabled)));
         cluster.expect(assigned("t", &[&[1, 2, 3]]));
         cluster.expect(set("t", MIN_INSYNC_REPLICAS, "2"));
         Self {

@@ -6,9 +6,14 @@
 //!
 //! An epoch without records must not count: a broker that restarts before it is fenced adds its
 //! leader epoch to whatever is left of its log.
+//!
+//! A log that may have been through a power cut is then searched for [`gaps`].
 
+mod gaps;
+mod probes;
 #[cfg(test)]
 mod tests;
+mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,21 +22,16 @@ use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::longest_log::{LogEnd, Question};
 use dmq_metadata::{Image, LeaderEpoch, Partition, PartitionKey, TopicId};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{BrokerId, FetchRequest, ListOffsetsRequest, TopicName};
+use kafka_protocol::messages::fetch_request::FetchPartition;
+use kafka_protocol::messages::{BrokerId, FetchRequest, ListOffsetsRequest};
 
-use super::{ClientError, TAGS, body, error_code, frame};
-use crate::length_check::{Field, Reader};
+use self::probes::{Probes, Unchecked};
+use self::wire::{ByTopic, FETCH_VERSION, Fetched, LIST_OFFSETS_VERSION};
+use super::{ClientError, error_code, frame};
+use crate::length_check::Reader;
 
-const LIST_OFFSETS_VERSION: i16 = 6;
-/// The first version with `lastFetchedEpoch`, and the last that names topics.
-const FETCH_VERSION: i16 = 12;
-/// Makes a follower respond, and with its log end instead of the high watermark.
-const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
 const CONSUMER: BrokerId = BrokerId(-1);
 const LATEST: i64 = -1;
-const NO_SESSION: i32 = -1;
 /// The pauses after throttled fetches. A throttled fetch counts against the request quota too, so the
 /// last pause outlasts the 11 s over which a broker measures its quotas by default.
 const BACKOFFS: [Duration; 4] = [
@@ -42,14 +42,6 @@ const BACKOFFS: [Duration; 4] = [
 ];
 /// A fetch that is throttled after the longest pause exceeds the whole quota, and shrinks this much.
 const SHRINK_FACTOR: usize = 4;
-const DIVERGING_EPOCH_TAG: usize = 0;
-/// What follows the offsets of a fetched partition: the aborted transactions, the preferred replica
-/// and the records.
-const FETCHED: [Field; 3] = [
-    Field::Array(&Field::Struct(&[Field::Fixed(16)])),
-    Field::Fixed(4),
-    Field::Text,
-];
 
 /// The exchanges with one broker about a batch of partitions. Each request covers all that are
 /// left, unless a quota does not allow that.
@@ -60,10 +52,14 @@ pub struct Inquiry {
     /// The rights that the broker denied on each topic.
     pub denied: BTreeMap<TopicId, BTreeSet<AclOperation>>,
     /// The searches that the next request covers.
-    open: BTreeMap<String, BTreeMap<i32, Search>>,
+    open: ByTopic<Search>,
     /// The searches that do not fit into the next fetch.
     deferred: Vec<(String, Search)>,
     denied_searches: Vec<(String, Search)>,
+    /// The partitions to search for gaps, with whether they are compacted.
+    gap_searches: BTreeMap<PartitionKey, bool>,
+    /// These start when no other search is open.
+    probes: Probes,
     /// How many partitions a fetch may have, once a larger one has exceeded a quota.
     fetch_max: Option<usize>,
     wants_high_watermarks: bool,
@@ -143,22 +139,37 @@ impl Inquiry {
         self.keep(topic, search);
     }
 
+    /// Also searches a partition's log for a gap, which fetches some of its batches.
+    pub fn find_gap(&mut self, key: PartitionKey, is_compacted: bool) {
+        self.gap_searches.insert(key, is_compacted);
+    }
+
+    /// Whether the next response has records. Its start is then enough.
+    pub fn expects_records(&self) -> bool {
+        self.open.is_empty() && self.probes.expects_fetch()
+    }
+
     /// Returns the next frame to send, or `None` when the inquiry is complete.
     pub fn request(&self) -> Result<Option<Vec<u8>>, ClientError> {
-        if self.open.is_empty() {
-            Ok(None)
-        } else if self.has_offsets {
-            frame(&self.fetch(), FETCH_VERSION).map(Some)
-        } else {
-            frame(&self.list_offsets(), LIST_OFFSETS_VERSION).map(Some)
-        }
+        let (list, fetch) = match (self.open.is_empty(), self.has_offsets) {
+            (true, _) => (self.probes.list_starts(), self.probes.fetch()),
+            (false, true) => (None, Some(self.fetch())),
+            (false, false) => (Some(self.list_offsets()), None),
+        };
+        let list = list.map(|request| frame(&request, LIST_OFFSETS_VERSION));
+        list.or_else(|| fetch.map(|request| frame(&request, FETCH_VERSION)))
+            .transpose()
     }
 
     /// Handles a response without its length prefix.
     pub fn receive(&mut self, response: &[u8]) -> Result<(), ClientError> {
-        let is_fetch = std::mem::replace(&mut self.has_offsets, true);
-        let mut reader = topics(response, is_fetch)?;
-        let count = reader.varint()?.saturating_sub(1);
+        let is_probing = self.open.is_empty();
+        let is_fetch = if is_probing {
+            self.probes.expects_fetch()
+        } else {
+            std::mem::replace(&mut self.has_offsets, true)
+        };
+        let (count, mut reader) = wire::topics(response, is_fetch)?;
         // A quota empties the response.
         if is_fetch && count == 0 {
             self.throttled_fetches += 1;
@@ -168,27 +179,29 @@ impl Inquiry {
             return Ok(());
         }
         self.throttled_fetches = 0;
+        if is_probing {
+            self.ends.extend(self.probes.receive(count, &mut reader)?);
+            return Ok(());
+        }
         let right = if is_fetch {
             AclOperation::Read
         } else {
             AclOperation::Describe
         };
         let mut asked = std::mem::take(&mut self.open);
-        for _ in 0..count {
-            let topic = str::from_utf8(reader.text()?).map_err(|_| ClientError::Malformed)?;
-            for _ in 1..reader.varint()? {
-                let index = i32::from_be_bytes(reader.array()?);
-                let search = asked.get_mut(topic).and_then(|it| it.remove(&index));
-                let mut search = search.ok_or(ClientError::Malformed)?;
-                let error = error_code(&mut reader)?;
+        wire::read_partitions(
+            count,
+            &mut reader,
+            &mut asked,
+            |topic, mut search, reader| {
+                let error = error_code(reader)?;
                 let has_advanced = if is_fetch {
-                    search.read_epoch(error, &mut reader)?
+                    search.read_epoch(error, reader)?
                 } else {
-                    search.read_offset(error, &mut reader)?
+                    search.read_offset(error, reader)?
                 };
-                let is_denied = error == Some(ResponseError::TopicAuthorizationFailed);
                 let topic_id = search.question.key.0;
-                if is_denied {
+                if error == Some(ResponseError::TopicAuthorizationFailed) {
                     self.denied.entry(topic_id).or_default().insert(right);
                 }
                 if self.tests_rights && !is_fetch {
@@ -198,9 +211,9 @@ impl Inquiry {
                 } else if has_advanced && !self.tests_rights {
                     self.continue_with(topic, search);
                 }
-            }
-            reader.skip(&TAGS)?;
-        }
+                Ok(())
+            },
+        )?;
         self.refill();
         Ok(())
     }
@@ -226,6 +239,9 @@ impl Inquiry {
     }
 
     fn shrink(&mut self) {
+        if self.open.is_empty() {
+            return self.probes.shrink();
+        }
         self.fetch_max = Some(self.open_count().div_ceil(SHRINK_FACTOR));
         for (topic, searches) in std::mem::take(&mut self.open) {
             let searches = searches.into_values().map(|search| (topic.clone(), search));
@@ -248,76 +264,45 @@ impl Inquiry {
 
     fn continue_with(&mut self, topic: &str, search: Search) {
         if search.floor.map_or(0, |floor| floor + 1) < search.ceiling {
-            self.keep(topic, search);
-        } else {
-            let (epoch, offset) = (search.floor.map(LeaderEpoch), search.offset);
-            self.ends.push((search.question, LogEnd { epoch, offset }));
+            return self.keep(topic, search);
+        }
+        let question = search.question;
+        let end = LogEnd::new(search.floor.map(LeaderEpoch), search.offset);
+        match self.gap_searches.get(&question.key) {
+            Some(&is_compacted) if end.offset > 0 => {
+                let log = Unchecked {
+                    question,
+                    leader_epoch: search.leader_epoch,
+                    end,
+                    is_compacted,
+                };
+                self.probes.add(topic, log);
+            }
+            _ => self.ends.push((question, end)),
         }
     }
 
     fn keep(&mut self, topic: &str, search: Search) {
-        let (_, id) = search.question.key;
-        let searches = self.open.entry(topic.to_owned()).or_default();
-        searches.insert(id.0.cast_signed(), search);
+        wire::insert(&mut self.open, topic, search.question, search);
     }
 
     fn list_offsets(&self) -> ListOffsetsRequest {
-        let topics = self.open.iter().map(|(name, searches)| {
-            let partitions = searches.iter().map(|(index, search)| {
-                ListOffsetsPartition::default()
-                    .with_partition_index(*index)
-                    .with_current_leader_epoch(search.leader_epoch)
-                    .with_timestamp(LATEST)
-            });
-            ListOffsetsTopic::default()
-                .with_name(TopicName(name.clone().into()))
-                .with_partitions(partitions.collect())
-        });
-        let replica = if self.wants_high_watermarks {
-            CONSUMER
+        let request = wire::list_offsets(&self.open, LATEST, |search| search.leader_epoch);
+        if self.wants_high_watermarks {
+            request.with_replica_id(CONSUMER)
         } else {
-            DEBUGGING_REPLICA
-        };
-        ListOffsetsRequest::default()
-            .with_replica_id(replica)
-            .with_topics(topics.collect())
+            request
+        }
     }
 
     fn fetch(&self) -> FetchRequest {
-        let topics = self.open.iter().map(|(name, searches)| {
-            let partitions = searches.iter().map(|(index, search)| {
-                FetchPartition::default()
-                    .with_partition(*index)
-                    .with_current_leader_epoch(search.leader_epoch)
-                    .with_fetch_offset(i64::MAX)
-                    .with_last_fetched_epoch(search.guess().saturating_sub(1).cast_signed())
-            });
-            FetchTopic::default()
-                .with_topic(TopicName(name.clone().into()))
-                .with_partitions(partitions.collect())
-        });
-        FetchRequest::default()
-            .with_max_bytes(0)
-            .with_session_epoch(NO_SESSION)
-            .with_topics(topics.collect())
+        wire::fetch(&self.open, |search| {
+            FetchPartition::default()
+                .with_current_leader_epoch(search.leader_epoch)
+                .with_fetch_offset(i64::MAX)
+                .with_last_fetched_epoch(search.guess().saturating_sub(1).cast_signed())
+        })
     }
-}
-
-/// Returns a reader at the response's list of topics.
-fn topics(response: &[u8], is_fetch: bool) -> Result<Reader<'_>, ClientError> {
-    let mut reader = if is_fetch {
-        body::<FetchRequest>(response, FETCH_VERSION)?
-    } else {
-        body::<ListOffsetsRequest>(response, LIST_OFFSETS_VERSION)?
-    };
-    let _throttle_time: [u8; 4] = reader.array()?;
-    if is_fetch {
-        if let Some(error) = error_code(&mut reader)? {
-            return Err(ClientError::Other(error));
-        }
-        let _session: [u8; 4] = reader.array()?;
-    }
-    Ok(reader)
 }
 
 impl Search {
@@ -336,11 +321,7 @@ impl Search {
         error: Option<ResponseError>,
         reader: &mut Reader<'_>,
     ) -> Result<bool, ClientError> {
-        let _timestamp: [u8; 8] = reader.array()?;
-        let offset = u64::try_from(i64::from_be_bytes(reader.array()?));
-        let _leader_epoch: [u8; 4] = reader.array()?;
-        reader.skip(&TAGS)?;
-        let (None, Ok(offset)) = (error, offset) else {
+        let (None, Some(offset)) = (error, wire::read_offset(reader)?) else {
             return Ok(false);
         };
         self.offset = offset;
@@ -356,20 +337,10 @@ impl Search {
         error: Option<ResponseError>,
         reader: &mut Reader<'_>,
     ) -> Result<bool, ClientError> {
-        let _watermarks: [u8; 16] = reader.array()?;
-        let log_start = i64::from_be_bytes(reader.array()?);
-        FETCHED.iter().try_for_each(|field| reader.skip(field))?;
-        let mut previous_end = None;
-        for _ in 0..reader.varint()? {
-            let (tag, size) = (reader.varint()?, reader.varint()?);
-            if tag == DIVERGING_EPOCH_TAG {
-                let epoch = i32::from_be_bytes(reader.array()?);
-                previous_end = Some((epoch, i64::from_be_bytes(reader.array()?)));
-                reader.skip(&TAGS)?;
-            } else {
-                reader.skip(&Field::Fixed(size))?;
-            }
-        }
+        let Fetched {
+            log_start,
+            diverging_epoch: previous_end,
+        } = Fetched::read(reader)?;
         if self.question.up_to.is_some() {
             let end = previous_end.filter(|_| error.is_none());
             return Ok(end.and_then(|end| self.conclude(end)).is_some());

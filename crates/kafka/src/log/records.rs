@@ -121,6 +121,8 @@ fn of_property(level: FeatureLevel, row: &Property) -> Option<Record<'_>> {
         | KafkaValue::LogComparison
         | KafkaValue::UncleanElections(_)
         | KafkaValue::Served(_)
+        | KafkaValue::ComparisonWorked
+        | KafkaValue::Ceiling(..)
         | KafkaValue::Unchecked(_) => return None,
     })
 }

@@ -73,6 +73,7 @@ impl Command {
             | Self::CreatePartitions(_)
             | Self::SetFeatureLevel(_)
             | Self::SetFlags(_)
+            | Self::SetCeilings(_)
             | Self::SetCordon(_)
             | Self::DemoteBroker(_)
             | Self::CordonDirectories(_)

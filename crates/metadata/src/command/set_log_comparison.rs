@@ -7,7 +7,8 @@ use super::body::Body;
 use super::decision::{Context, Decision};
 use crate::changes::Change;
 use crate::election::{elect, revise};
-use crate::kafka::elections::LOG_COMPARISON;
+use crate::ids::FeatureLevel;
+use crate::kafka::elections::{COMPARISON_WORKED, LOG_COMPARISON};
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 #[cfg(test)]
@@ -19,32 +20,62 @@ use crate::wire::wire_struct;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetLogComparison {
     pub enabled: bool,
+    /// Whether a broker has served the requests of a comparison. Only disabling resets this.
+    pub has_worked: bool,
 }
 
 impl Body for SetLogComparison {
+    fn since(&self) -> FeatureLevel {
+        if self.has_worked {
+            FeatureLevel::UNLIMITED_WAIT
+        } else {
+            FeatureLevel::ZERO
+        }
+    }
+
     #[cfg(test)]
     fn example() -> Option<(Self, Reply)> {
-        Some((Self { enabled: true }, Reply::KafkaUpdated(1)))
+        Some((Self::to(true), Reply::KafkaUpdated(1)))
     }
 
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
-        let enabled = rng.once_in(2);
-        Some(Self { enabled })
+        Some(Self::to(rng.once_in(2)))
     }
 }
 
 impl SetLogComparison {
+    /// Returns the request for a connection that is not known to work.
+    pub fn to(enabled: bool) -> Self {
+        Self {
+            enabled,
+            has_worked: false,
+        }
+    }
+
+    /// Iterates over the properties that exist in this state.
+    fn rows(&self) -> impl Iterator<Item = &'static str> {
+        let enabled = self.enabled.then_some(LOG_COMPARISON);
+        enabled
+            .into_iter()
+            .chain(self.has_worked.then_some(COMPARISON_WORKED))
+    }
+
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         let image = context.serving_kafka()?;
-        if self.enabled == image.compares_logs() {
+        let stored = image.log_comparison();
+        if self.enabled {
+            let put = |name| Change::put(Scope::Kafka, name, "true".to_owned());
+            let new = self
+                .rows()
+                .filter(|name| !stored.rows().any(|old| old == *name));
+            return Ok(Decision::for_kafka(new.map(put).collect()));
+        }
+        if !stored.enabled {
             return Ok(Decision::for_kafka(Vec::new()));
         }
-        if self.enabled {
-            let row = Change::put(Scope::Kafka, LOG_COMPARISON, "true".to_owned());
-            return Ok(Decision::for_kafka(vec![row]));
-        }
-        let mut changes = vec![Change::DeleteProperty(Scope::Kafka.key(LOG_COMPARISON))];
+        let delete = |name| Change::DeleteProperty(Scope::Kafka.key(name));
+        let mut changes: Vec<Change> = stored.rows().map(delete).collect();
         let mut image = image.clone();
         image.update(&changes)?;
         // Nothing else would elect the partitions that were waiting for a comparison.
@@ -57,4 +88,4 @@ impl SetLogComparison {
     }
 }
 
-wire_struct! { SetLogComparison = SetLogComparison { enabled } }
+wire_struct! { SetLogComparison = SetLogComparison { enabled, has_worked } }

@@ -297,6 +297,12 @@ impl Image {
         self.setting_of(topic, UNCLEAN_LEADER_ELECTION) == Some("true")
     }
 
+    /// Whether the topic is compacted, as far as the quorum's configs show.
+    pub fn is_compacted(&self, topic: TopicId) -> bool {
+        let policy = self.setting_of(topic, "cleanup.policy");
+        policy.is_some_and(|policy| policy.contains("compact"))
+    }
+
     fn setting_of(&self, topic: TopicId, name: &str) -> Option<&str> {
         self.topic_setting(self.topic_by_id(topic)?, name)
     }

@@ -10,8 +10,11 @@ use imbl::OrdMap;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::Image;
+use crate::ceilings::{self, Ceiling, ReplicaKey};
 use crate::ids::{BrokerId, DirectoryId, FeatureLevel, TopicId};
-use crate::kafka::elections::{LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections};
+use crate::kafka::elections::{
+    COMPARISON_WORKED, LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections,
+};
 use crate::kafka::holds::{HOLDS, UNCHECKED};
 use crate::kafka::lost_offsets::{ABANDONED_OFFSETS, LOST_OFFSETS};
 use crate::kafka::served::SERVED;
@@ -41,6 +44,8 @@ pub(crate) struct KafkaState {
     pub(crate) holds: Arc<[Hold]>,
     pub(crate) unchecked: Arc<[BrokerId]>,
     pub(crate) compares_logs: bool,
+    pub(crate) has_comparison_worked: bool,
+    pub(crate) ceilings: OrdMap<ReplicaKey, Ceiling>,
     pub(crate) unclean_elections: Option<Arc<UncleanElections>>,
     pub(crate) served: Arc<[DirectoryId]>,
 }
@@ -119,6 +124,8 @@ impl Image {
             Some(KafkaValue::Holds(holds)) => kafka.holds = holds,
             Some(KafkaValue::Unchecked(brokers)) => kafka.unchecked = brokers,
             Some(KafkaValue::LogComparison) => kafka.compares_logs = true,
+            Some(KafkaValue::ComparisonWorked) => kafka.has_comparison_worked = true,
+            Some(KafkaValue::Ceiling(key, ceiling)) => _ = kafka.ceilings.insert(key, ceiling),
             Some(KafkaValue::UncleanElections(it)) => kafka.unclean_elections = Some(it),
             Some(KafkaValue::Served(directories)) => kafka.served = directories,
             None => {}
@@ -148,6 +155,10 @@ impl Image {
             (Scope::Kafka, LOG_COMPARISON) => kafka.compares_logs = false,
             (Scope::Kafka, UNCLEAN_ELECTIONS) => kafka.unclean_elections = None,
             (Scope::Kafka, SERVED) => kafka.served = Arc::default(),
+            (Scope::Kafka, COMPARISON_WORKED) => kafka.has_comparison_worked = false,
+            (Scope::Kafka, name) if let Some(replica) = ceilings::parse_name(name) => {
+                kafka.ceilings.remove(&replica);
+            }
             _ => {}
         }
         self.properties.remove(key)

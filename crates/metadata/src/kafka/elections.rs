@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::changes::Change;
-use crate::command::Command;
+use crate::command::{Command, SetLogComparison};
 use crate::envelope::Envelope;
 use crate::ids::{FeatureLevel, LogTime};
 use crate::image::Image;
@@ -16,6 +16,8 @@ use crate::scope::Scope;
 
 /// The property in [`Scope::Kafka`] that exists, as `true`, while the controller compares logs.
 pub(crate) const LOG_COMPARISON: &str = "log.comparison";
+/// The property in [`Scope::Kafka`] that exists, as `true`, once a broker has served a comparison.
+pub(crate) const COMPARISON_WORKED: &str = "log.comparison.worked";
 /// The property in [`Scope::Kafka`] of the form `TIME TOPIC COMPLETE PARTIAL SKIPPED`.
 pub(crate) const UNCLEAN_ELECTIONS: &str = "unclean.elections";
 
@@ -42,6 +44,14 @@ impl Image {
     /// Whether unclean elections wait for the controller to compare the replicas' logs.
     pub fn compares_logs(&self) -> bool {
         self.kafka().compares_logs
+    }
+
+    /// Returns what is stored about the controller's connection to the brokers.
+    pub fn log_comparison(&self) -> SetLogComparison {
+        SetLogComparison {
+            enabled: self.kafka().compares_logs,
+            has_worked: self.kafka().has_comparison_worked,
+        }
     }
 
     /// Returns `None` unless the latest unclean election was less than a day before `now`.

@@ -3,12 +3,13 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::elections::{LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections};
+use super::elections::{COMPARISON_WORKED, LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections};
 use super::holds::{self, HOLDS, UNCHECKED};
 use super::lost_offsets::{self, ABANDONED_OFFSETS, LOST_OFFSETS};
 use super::served::{self, SERVED};
 use super::voters::{self, ID_BASE, VOTERS};
 use super::{Acl, DelegationToken, Hold, Quota, ScramCredential, Voter, features};
+use crate::ceilings::{self, Ceiling, ReplicaKey};
 use crate::ids::{BrokerId, DirectoryId};
 use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
@@ -34,6 +35,8 @@ pub enum KafkaValue {
     /// In ID order.
     Unchecked(Arc<[BrokerId]>),
     LogComparison,
+    ComparisonWorked,
+    Ceiling(ReplicaKey, Ceiling),
     UncleanElections(Arc<UncleanElections>),
     /// In ID order.
     Served(Arc<[DirectoryId]>),
@@ -82,7 +85,13 @@ impl KafkaValue {
             (Scope::Kafka, UNCLEAN_ELECTIONS) => {
                 UncleanElections::parse(value).map(|it| Self::UncleanElections(Arc::new(it)))
             }
-            (Scope::Kafka, _) => None,
+            (Scope::Kafka, COMPARISON_WORKED) => {
+                (value == "true").then_some(Self::ComparisonWorked)
+            }
+            (Scope::Kafka, _) => {
+                let parsed = ceilings::parse_name(name).zip(Ceiling::parse(value));
+                parsed.map(|(replica, ceiling)| Self::Ceiling(replica, ceiling))
+            }
             (Scope::Undo, _) if Undo::parse(name, value).is_none() => None,
             _ => return Ok(None),
         };

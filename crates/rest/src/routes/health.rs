@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::quorum::HealthResponse;
 use dmq_api::status::Code;
-use dmq_health::log_directories;
+use dmq_health::{Waiting, log_directories};
 use dmq_runtime::handle::Handle;
 use dmq_runtime::metrics;
 use http::HeaderValue;
@@ -84,17 +84,28 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
     let (status, view) = (app.handle.status(), app.handle.view());
     let states = app.health.partition_states(Arc::clone(&view)).await;
     let mut directories = Vec::new();
+    let mut waiting = Waiting::default();
     if status.is_leader() && view.image.serves_kafka() {
         let (view, sizes) = (Arc::clone(&view), app.brokers.latest_sizes());
         let is_degraded = states.is_none_or(|it| it.under_replicated > 0);
         // Not on the scan thread, because a scrape must not queue behind listings.
-        let scan =
-            tokio::task::spawn_blocking(move || log_directories(&view.image, &sizes, is_degraded));
-        directories = scan
+        let brokers = app.brokers.clone();
+        let scan = tokio::task::spawn_blocking(move || {
+            let image = &view.image;
+            let is_failing = |id| {
+                image
+                    .broker(id)
+                    .is_some_and(|row| brokers.lacks_log_ends(row))
+            };
+            let directories = log_directories(image, &sizes, is_degraded);
+            (directories, Waiting::of(image, is_failing))
+        });
+        (directories, waiting) = scan
             .await
             .map_err(|error| ApiError::new(Code::Internal, error.to_string()))?;
     }
     app.metrics.kafka.observe_directories(&directories);
+    app.metrics.kafka.observe_waiting(&waiting);
     app.metrics.observe_status(&status, view.image.counts());
     app.metrics.observe_state(&status, &view.image, states);
     app.metrics

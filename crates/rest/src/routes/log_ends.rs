@@ -105,6 +105,7 @@ fn replicas(
         replica.broker_id = id.0;
         replica.last_epoch = end.and_then(|end| end.epoch).map(|epoch| epoch.0);
         replica.end_offset = end.map(|end| end.offset);
+        replica.gap_offset = end.and_then(|end| end.gap).map(|gap| gap.offset);
         replica.error = end
             .is_none()
             .then(|| why_unknown(image, brokers, partition, id));

@@ -136,7 +136,7 @@ async fn full_directory_is_a_warning_although_its_broker_has_room() {
     let (server, _) = cluster(BrokerClient::fixed(
         [(BrokerId(1), report)].into_iter().collect(),
     ));
-    let compare = Command::SetLogComparison(SetLogComparison { enabled: true });
+    let compare = Command::SetLogComparison(SetLogComparison::to(true));
     server.member.commit(compare);
     let health = server.get("/broker-health").await.json();
     assert_eq!(health["problems"], json!([]));

@@ -259,7 +259,14 @@ async fn complete(
         if is_throttled {
             sleep(inquiry.backoff()).await;
         }
-        let response = exchange(&mut connection.stream, &request, RESPONSE_BYTES_MAX);
+        let stream = &mut connection.stream;
+        let response = async {
+            if inquiry.expects_records() {
+                exchange_start(stream, &request, RESPONSE_BYTES_MAX).await
+            } else {
+                exchange(stream, &request, RESPONSE_BYTES_MAX).await
+            }
+        };
         match within(timeout, response).await {
             // A broker ignores a throttled connection for a while, which looks like a timeout.
             Err(Failure::Slow(_)) if is_throttled => {
@@ -290,14 +297,39 @@ async fn exchange(
     request: &[u8],
     bytes_max: u32,
 ) -> Result<Vec<u8>, Failure> {
-    stream.write_all(request).await?;
-    stream.flush().await?;
-    let length = stream.read_u32().await?;
+    let length = send(stream, request).await?;
     if length > bytes_max {
         return Err(
             format!("the response is {length} bytes long; the limit is {bytes_max}").into(),
         );
     }
+    receive(stream, length).await
+}
+
+/// Like [`exchange`], but discards what exceeds the limit, because a batch can have any size.
+async fn exchange_start(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    request: &[u8],
+    bytes_max: u32,
+) -> Result<Vec<u8>, Failure> {
+    let length = send(stream, request).await?;
+    let response = receive(stream, length.min(bytes_max)).await?;
+    let mut rest = stream.take(length.saturating_sub(bytes_max).into());
+    tokio::io::copy(&mut rest, &mut tokio::io::sink()).await?;
+    Ok(response)
+}
+
+/// Returns the length of the response.
+async fn send(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    request: &[u8],
+) -> io::Result<u32> {
+    stream.write_all(request).await?;
+    stream.flush().await?;
+    stream.read_u32().await
+}
+
+async fn receive(stream: &mut (impl AsyncRead + Unpin), length: u32) -> Result<Vec<u8>, Failure> {
     // The buffer grows with the bytes that arrive, not with the declared length.
     let mut response = Vec::new();
     let received = stream

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use dmq_controller::elections::{ConnectionSettings, Found, Questions, SHORT_WAIT
 use dmq_kafka::client::advice::grant_on_topics;
 use dmq_kafka::client::log_ends::Inquiry;
 use dmq_kafka::client::{ClientError, discovery};
-use dmq_metadata::longest_log::{LogEnd, Question};
+use dmq_metadata::longest_log::{LogEnd, Question, may_follow_power_cut};
 use dmq_metadata::{Broker, BrokerEpoch, BrokerId, ClusterId, Image, LeaderEpoch, TopicId};
 use futures::future::join_all;
 use tokio::sync::watch;
@@ -31,6 +32,8 @@ const TIMEOUT_MAX: Duration = Duration::from_mins(1);
 pub(crate) struct LogEndClient {
     pub(crate) interval: Duration,
     pub(super) client: Client,
+    /// Whether a broker has ever served the requests of a comparison.
+    pub(super) has_worked: AtomicBool,
     errors: Mutex<BTreeMap<BrokerId, (BrokerEpoch, String)>>,
     /// Until when an election needs the whole quota that a broker allows the controller.
     reserved_until: Mutex<BTreeMap<BrokerId, Duration>>,
@@ -71,6 +74,7 @@ impl LogEndClient {
         Self {
             interval: config.interval,
             client: Client::new(config, cluster),
+            has_worked: AtomicBool::new(false),
             errors: Mutex::default(),
             reserved_until: Mutex::default(),
         }
@@ -90,6 +94,7 @@ impl LogEndClient {
         ConnectionSettings {
             is_automatic: self.is_automatic(),
             has_listener: self.has_listener(image),
+            has_worked: self.has_worked.load(Ordering::Relaxed),
             election_wait: self.client.config.election_wait,
         }
     }
@@ -237,6 +242,7 @@ impl LogEndClient {
             progress.send_modify(|progress| progress.stage = Stage::Slow);
         };
         let publish = |inquiry: &mut Inquiry| {
+            log_gaps(image, broker.id, &inquiry.ends);
             progress.send_modify(|progress| progress.ends.append(&mut inquiry.ends));
             if inquiry.backoff() >= SHORT_WAIT {
                 let until = uptime() + inquiry.backoff() + SHORT_WAIT;
@@ -274,6 +280,21 @@ fn lasting(image: &Image, questions: &[Question]) -> BTreeMap<Question, LeaderEp
     questions.iter().filter_map(with_epoch).collect()
 }
 
+fn log_gaps(image: &Image, broker: BrokerId, ends: &[(Question, LogEnd)]) {
+    for (question, end) in ends {
+        let (topic, partition) = question.key;
+        if let Some((gap, topic)) = end.gap.zip(image.topic_by_id(topic)) {
+            tracing::warn!(
+                broker = broker.0,
+                topic = %topic.name,
+                partition = partition.0,
+                offset = gap.offset,
+                "a replica's log has a gap, which Kafka does not repair"
+            );
+        }
+    }
+}
+
 fn denial(image: &Image, denied: &BTreeSet<TopicId>) -> Option<String> {
     let topic = &image.topic_by_id(*denied.first()?)?.name;
     let fix = grant_on_topics();
@@ -286,6 +307,9 @@ fn inquiry(image: &Image, questions: &[Question]) -> Inquiry {
         let (topic, id) = question.key;
         if let Some((topic, partition)) = image.topic_by_id(topic).zip(image.partition(topic, id)) {
             inquiry.add(topic.name.as_str(), partition, question.up_to);
+            if question.up_to.is_none() && may_follow_power_cut(image, partition) {
+                inquiry.find_gap(question.key, image.is_compacted(topic.id));
+            }
         }
     }
     inquiry

@@ -8,6 +8,7 @@ mod coverage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use dmq_health::DeniedRights;
@@ -180,6 +181,9 @@ impl RightsTests {
             let client = &self.client.client;
             let asked = client.inquire(broker, &mut connection, &mut inquiry, TIMEOUT, &give_up);
             asked.await.map_err(|error| error.reason)?;
+            if inquiry.denied.len() < batch.len() {
+                self.client.has_worked.store(true, Ordering::Relaxed);
+            }
             denials.extend(inquiry.denied);
         }
         blocking(move || plan.finish(denials)).await

@@ -45,19 +45,19 @@ async fn round(
     };
     let (plan, mut elections, asked) = blocking(start).await?;
     let tenure = Tenure::at(handle, &asked.status);
-    let (questions, wait) = match plan {
+    let questions = match plan {
         RoundPlan::Configure(command) => {
             commit(tenure, vec![command]).await;
             return Ok(elections);
         }
-        RoundPlan::Elect(questions) => (questions, TIMEOUT),
-        RoundPlan::StandBy(questions) => (questions, SHORT_WAIT),
+        RoundPlan::Ask(questions) => questions,
+        RoundPlan::StandBy => return Ok(elections),
     };
     let Some(client) = client else {
         return Ok(elections);
     };
     let found = client
-        .ask(&asked.view.image, questions, wait, in_flight)
+        .ask(&asked.view.image, questions, TIMEOUT, in_flight)
         .await;
     let latest = Moment::of(handle);
     let finish = move || {
@@ -75,7 +75,7 @@ async fn commit(tenure: Option<Tenure>, commands: Vec<Command>) {
     if let Some(tenure) = tenure
         && let Err(error) = tenure.commit_all(commands).await
     {
-        tracing::warn!(%error, "failed to run unclean leader elections; retrying");
+        tracing::warn!(%error, "failed to commit what a comparison of logs has found; retrying");
     }
 }
 

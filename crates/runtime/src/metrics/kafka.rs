@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use dmq_api::rest::broker_health::LogDirectory;
 use dmq_controller::handshakes::Validity;
+use dmq_health::Waiting;
 use dmq_kafka::ResponseError;
 use dmq_metadata::quarantine::{Origin, Quarantine};
 use dmq_metadata::{BrokerId, Image};
@@ -34,6 +35,8 @@ const CERTIFICATE_START: &str = "Time at which the certificate that expires firs
     broker's chain became valid, in Unix seconds. Only the controller reports it";
 const QUARANTINE: &str = "1 for each broker that is quarantined or on probation. The reason is \
     the evidence, or MANUAL. Only the controller reports it";
+const AWAITED: &str = "Number of offline partitions that wait for a broker's replica, although \
+    another is online. Only the controller reports it";
 const SICK: &str = "1 for each Kafka broker that looks sick or slow, with the obstacle to its \
     quarantine. Only the controller reports it";
 
@@ -79,6 +82,7 @@ pub struct KafkaMetrics {
     directory_used: Family<DirectoryLabels, Gauge<f64, AtomicU64>>,
     quarantine: Family<Labels, Number>,
     sick: Family<Labels, Number>,
+    awaited: Family<BrokerLabel, Number>,
 }
 
 /// The validity of each broker's client certificate.
@@ -198,6 +202,15 @@ impl KafkaMetrics {
             directory_used: family(registry, "log_directory_used_ratio", DIRECTORY_USED),
             quarantine: family(registry, "broker_quarantine", QUARANTINE),
             sick: family(registry, "broker_sick", SICK),
+            awaited: family(registry, "broker_awaited_partitions", AWAITED),
+        }
+    }
+
+    pub fn observe_waiting(&self, waiting: &Waiting) {
+        self.awaited.clear();
+        for (broker, partitions) in &waiting.brokers {
+            let label = BrokerLabel { broker: broker.0 };
+            self.awaited.get_or_create(&label).set(*partitions);
         }
     }
 

@@ -47,6 +47,10 @@ fn table_of_metrics_is_up_to_date() {
     metrics.kafka.observe(&image, 0, &[broker]);
     metrics.controller.observe(&image, &status.counters, 0);
     metrics.controller.observe_jobs(&[]);
+    metrics.kafka.observe_waiting(&dmq_health::Waiting {
+        partitions: 1,
+        brokers: [(BrokerId(0), 1)].into(),
+    });
     let mut directory = LogDirectory::default();
     (directory.is_offline, directory.percent_used) = (true, Some(1));
     metrics.kafka.observe_directories(&[directory]);

@@ -5,7 +5,7 @@ use dmq_metadata::{
     BrokerId, Election, LogIndex, MIN_INSYNC_REPLICAS, PARTITION_EPOCH_GAP, start_new_history_at,
 };
 
-use super::{Scene, TIMEOUT, elect, end};
+use super::{Scene, elect, end};
 
 /// Broker 3 leads in epoch 1 and dies. Broker 1 leads again in epoch 2, with broker 2 in sync.
 fn after_brief_leader() -> Scene {
@@ -39,9 +39,7 @@ fn second_question_is_awaited_like_the_first() {
     let mut scene = after_brief_leader();
     scene.logs = [end(0, 300), end(0, 200), end(1, 400)].map(Some);
     scene.crash(&[1, 2, 3]);
-    let leaders = [0, TIMEOUT - 1, TIMEOUT].map(|second| scene.tick(second));
-    assert_eq!(leaders, [None, None, Some(1)]);
-    scene.expect_event("that responded");
+    assert_eq!(scene.wait(0), None);
 }
 
 #[test]
@@ -62,7 +60,7 @@ fn diverged_log_does_not_stand_in_for_an_absent_replica() {
         let mut scene = after_brief_leader();
         scene.cluster.fence(2);
         scene.logs[0] = Some(end(0, 300));
-        assert_eq!([scene.tick(0), scene.tick(2)], [Some(1); 2]);
+        assert_eq!([scene.tick(1), scene.tick(3)], [Some(1); 2]);
         scene.register(3);
         scene.cluster.unfence(3);
         scene.logs[2] = Some(last);

@@ -2,17 +2,12 @@
 
 use std::time::Duration;
 
+use dmq_metadata::fixtures::set;
 use dmq_raft::Role;
 
-use super::{Scene, TIMEOUT, compare, end};
-use crate::elections::{ConnectionSettings, Elections, Found, RoundPlan};
+use super::{CONNECTION, Scene, TIMEOUT, UNCLEAN, compare, end};
+use crate::elections::{Elections, Found, RoundPlan};
 use crate::fixtures::Node;
-
-const CONNECTION: ConnectionSettings = ConnectionSettings {
-    is_automatic: false,
-    has_listener: true,
-    election_wait: Duration::from_secs(TIMEOUT),
-};
 
 /// Returns a controller after a power cut, from which only the given brokers have returned.
 fn after_outage(recovered: &[u32]) -> Node {
@@ -26,7 +21,8 @@ fn round(elections: &mut Elections, node: &mut Node, second: u64) -> Option<u32>
     node.now = Duration::from_secs(second);
     let commands = match elections.start_round(node.local(), Some(CONNECTION)) {
         RoundPlan::Configure(command) => vec![command],
-        RoundPlan::Elect(questions) | RoundPlan::StandBy(questions) => {
+        RoundPlan::StandBy => Vec::new(),
+        RoundPlan::Ask(questions) => {
             let mut found = Found::default();
             for (broker, keys) in questions {
                 found.ends.push((broker, keys[0], end(0, broker.0.into())));
@@ -60,6 +56,7 @@ fn only_the_active_controller_elects_and_not_during_a_hold() {
 #[test]
 fn wait_starts_over_in_a_new_term() {
     let mut node = after_outage(&[1, 2]);
+    node.cluster.expect(set("t", UNCLEAN, "true"));
     let mut elections = Elections::default();
     assert_eq!(round(&mut elections, &mut node, 0), None);
     node.win_election();
@@ -72,7 +69,7 @@ fn comparison_is_enabled_during_a_hold_but_not_disabled() {
     let mut node = after_outage(&[]);
     node.status.is_leadership_frozen = true;
     let plan = Elections::default().start_round(node.local(), None);
-    assert!(matches!(plan, RoundPlan::StandBy(_)), "{plan:?}");
+    assert!(matches!(plan, RoundPlan::StandBy), "{plan:?}");
     node.cluster.expect(compare(false));
     round(&mut Elections::default(), &mut node, 0);
     assert!(node.cluster.image.compares_logs());

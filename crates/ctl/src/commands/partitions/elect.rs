@@ -116,8 +116,12 @@ impl Elect {
             print_stderr(&format!("warning: the logs are not compared: {reason}."));
         }
         let rows = list.replicas.iter().map(|replica| {
+            let gap = replica
+                .gap_offset
+                .map(|offset| format!("gap at offset {offset}"));
             let notes = [
                 replica.is_chosen.then_some("chosen"),
+                gap.as_deref(),
                 replica.error.as_deref(),
             ];
             vec![

@@ -23,6 +23,8 @@ use uuid::Uuid;
 
 use super::{Connection, FakeBroker};
 
+const LATEST: i64 = -1;
+
 /// All its logs have the same length and epoch 0. It sends no heartbeats, so it needs long sessions.
 #[derive(Debug)]
 pub struct FakeReplicas {
@@ -124,7 +126,7 @@ async fn serve(mut stream: TcpStream, id: i32, log_end: i64, is_full: bool) -> a
             ListOffsetsRequest::KEY => {
                 respond(&frame, |it: ListOffsetsRequest| offsets(it, log_end))?
             }
-            FetchRequest::KEY => respond(&frame, |it: FetchRequest| divergences(it, log_end))?,
+            FetchRequest::KEY => respond(&frame, |it: FetchRequest| fetch(it, log_end))?,
             DescribeLogDirsRequest::KEY if is_full => {
                 tokio::time::sleep(std::time::Duration::from_millis(300)).await;
                 let disk = DescribeLogDirsResult::default()
@@ -174,7 +176,11 @@ fn offsets(request: ListOffsetsRequest, log_end: i64) -> ListOffsetsResponse {
         let partitions = topic.partitions.iter().map(|asked| {
             ListOffsetsPartitionResponse::default()
                 .with_partition_index(asked.partition_index)
-                .with_offset(log_end)
+                .with_offset(if asked.timestamp == LATEST {
+                    log_end
+                } else {
+                    0
+                })
         });
         ListOffsetsTopicResponse::default()
             .with_partitions(partitions.collect())
@@ -183,10 +189,13 @@ fn offsets(request: ListOffsetsRequest, log_end: i64) -> ListOffsetsResponse {
     ListOffsetsResponse::default().with_topics(topics.collect())
 }
 
-fn divergences(request: FetchRequest, log_end: i64) -> FetchResponse {
+fn fetch(request: FetchRequest, log_end: i64) -> FetchResponse {
     let topics = request.topics.into_iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|asked| {
             let partition = PartitionData::default().with_partition_index(asked.partition);
+            if asked.fetch_offset < log_end {
+                return partition.with_records(Some(batch_header(log_end).into()));
+            }
             if asked.last_fetched_epoch > 0 {
                 return partition.with_error_code(ResponseError::OffsetOutOfRange.code());
             }
@@ -198,4 +207,10 @@ fn divergences(request: FetchRequest, log_end: i64) -> FetchResponse {
             .with_topic(topic.topic)
     });
     FetchResponse::default().with_responses(topics.collect())
+}
+
+/// Returns the start of a batch that covers the whole log, up to its last offset delta.
+fn batch_header(log_end: i64) -> Vec<u8> {
+    let last = i32::try_from(log_end - 1).unwrap_or(i32::MAX);
+    [&[0; 16][..], &[2], &[0; 6], &last.to_be_bytes()].concat()
 }

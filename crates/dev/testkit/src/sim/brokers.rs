@@ -23,8 +23,8 @@ use super::params::{MS, SECOND};
 
 /// The time between two steps of the brokers.
 pub(super) const STEP: u64 = 250 * MS;
-/// `kafka.brokers.election-wait-ms`, which is shorter than the longest incident.
-pub(super) const ELECTION_WAIT: u64 = 100 * SECOND;
+/// `kafka.brokers.election-wait-ms`, for the topics that allow unclean elections.
+pub(super) const ELECTION_WAIT: u64 = 60 * SECOND;
 const RECORD_BYTES: u64 = 10_000;
 const DISK_BYTES: u64 = 1 << 40;
 /// Kafka's `replica.lag.time.max.ms`.

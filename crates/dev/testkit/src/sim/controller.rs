@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use dmq_controller::balancer::{self, Balancer};
 use dmq_controller::crashes::{ConnectionId, CrashDetector, ProbeOutcome, ports_of};
-use dmq_controller::elections::{ConnectionSettings, Elections, Found, RoundPlan, SHORT_WAIT};
+use dmq_controller::elections::{
+    ConnectionSettings, Elections, Found, Questions, RoundPlan, SHORT_WAIT,
+};
 use dmq_controller::removals::{Heartbeats, Removals};
 use dmq_controller::stalls::{
     self, Contacts, Finding, Mode, Observations, Question, Reading, StallDetector, Timeouts,
@@ -194,11 +196,13 @@ impl Controller {
         let connection = around.cluster.is_reachable.then_some(ConnectionSettings {
             is_automatic: false,
             has_listener: true,
+            has_worked: true,
             election_wait: Duration::from_micros(ELECTION_WAIT),
         });
         let questions = match self.elections.start_round(local, connection) {
             RoundPlan::Configure(command) => return vec![command],
-            RoundPlan::Elect(questions) | RoundPlan::StandBy(questions) => questions,
+            RoundPlan::Ask(questions) => questions,
+            RoundPlan::StandBy => Questions::new(),
         };
         let found = around.cluster.log_ends(local.image, &questions);
         if !found.failed.is_empty() {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::{BitAnd, BitOr, Sub};
 
-use dmq_metadata::longest_log::LogEnd;
+use dmq_metadata::longest_log::{Gap, LogEnd};
 use dmq_metadata::{BrokerId, LeaderEpoch};
 
 use crate::epochs::{Epoch, Epochs};
@@ -137,12 +137,29 @@ impl Log {
     }
 
     /// Returns the end of the log, without the records of epochs after `up_to`.
-    pub(crate) fn log_end(self, epochs: &Epochs, up_to: Option<LeaderEpoch>) -> LogEnd {
+    fn log_end(self, epochs: &Epochs, up_to: Option<LeaderEpoch>) -> LogEnd {
         let epochs = self.records().iter().map(|epoch| epochs.real(*epoch));
         let epochs = epochs.filter(|epoch| up_to.is_none_or(|last| *epoch <= last));
+        LogEnd::new(epochs.clone().next_back(), epochs.count() as u64)
+    }
+}
+
+/// What a broker reports about its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Report {
+    /// The records that its end offset and its epochs count.
+    pub(crate) claimed: Log,
+    /// How many of those the controller finds before a gap.
+    pub(crate) found: u8,
+}
+
+impl Report {
+    pub(crate) fn log_end(self, epochs: &Epochs, up_to: Option<LeaderEpoch>) -> LogEnd {
+        let LogEnd { epoch, offset, .. } = self.claimed.prefix(self.found).log_end(epochs, None);
+        let has_gap = up_to.is_none() && self.found < self.claimed.end();
         LogEnd {
-            epoch: epochs.clone().next_back(),
-            offset: epochs.count() as u64,
+            gap: has_gap.then_some(Gap { epoch, offset }),
+            ..self.claimed.log_end(epochs, up_to)
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A Kafka broker's replica. It follows `Partition.scala` in Kafka, and knows only what the broker
 //! would know.
 
-use crate::basics::{BROKERS, Id, Log, Set};
+use crate::basics::{BROKERS, Id, Log, Report, Set};
 use crate::epochs::Epoch;
 use crate::quorum::Row;
 
@@ -9,6 +9,8 @@ use crate::quorum::Row;
 pub(crate) struct Broker {
     pub(crate) is_down: bool,
     pub(crate) log: Log,
+    /// The log from before a crash, if its end offset has survived although its records have not.
+    pub(crate) claimed: Option<Log>,
     /// The latest leader epoch that it has read. It follows no leader of an earlier one.
     pub(crate) epoch: Epoch,
     /// `None` unless it believes that it leads in `epoch`.
@@ -46,6 +48,7 @@ impl Broker {
         let continued = self.leadership.filter(|_| self.epoch == row.leader_epoch);
         self.follow(row.leader_epoch);
         if row.leader == Some(own) {
+            self.claimed = None;
             self.leadership = Some(Leadership {
                 replicas: row.replicas,
                 isr: row.isr,
@@ -58,20 +61,29 @@ impl Broker {
                 })
             });
         } else if !row.replicas.has(own) {
-            self.log = Log::default();
+            (self.log, self.claimed) = (Log::default(), None);
         }
     }
 
     fn follow(&mut self, epoch: Epoch) {
         *self = Self {
             log: self.log,
+            claimed: self.claimed,
             epoch,
             ..Self::default()
         };
     }
 
-    pub(crate) fn crash(&mut self, lost: u8) {
+    /// `finds_gaps` is whether the controller looks for them.
+    pub(crate) fn report(&self, finds_gaps: bool) -> Report {
+        let claimed = self.claimed.unwrap_or(self.log);
+        let found = if finds_gaps { self.log } else { claimed }.end();
+        Report { claimed, found }
+    }
+
+    pub(crate) fn crash(&mut self, lost: u8, leaves_gap: bool) {
         self.is_down = true;
+        self.claimed = self.claimed.or(leaves_gap.then_some(self.log));
         self.log = self.log.prefix(self.log.end() - lost);
         self.leadership = None;
     }
@@ -85,6 +97,7 @@ impl Broker {
     /// Truncates what the leader lacks, or else copies the next record and confirms the log's end.
     pub(crate) fn fetch(&mut self, own: Id, leader: &mut Self) {
         self.follow(leader.epoch);
+        self.claimed = None;
         let shared = self.log.shared(leader.log);
         if shared < self.log.end() {
             self.log = self.log.prefix(shared);
@@ -100,7 +113,8 @@ impl Broker {
     pub(crate) fn expand_isr(&mut self, id: Id, follower: &Self) -> Option<()> {
         let leadership = self.leadership.as_mut()?;
         let end = follower.log.end();
-        let has_caught_up = follower.log.shared(self.log) == end
+        let has_caught_up = follower.claimed.is_none()
+            && follower.log.shared(self.log) == end
             && end >= leadership.high_watermark.max(leadership.start);
         if self.request.is_some() || leadership.isr.has(id) || !has_caught_up {
             return None;

@@ -5,7 +5,8 @@ use std::sync::{Mutex, MutexGuard};
 
 use stateright::{Checker as _, HasDiscoveries, Model, Path, Property};
 
-use crate::basics::{Set, narrow};
+use crate::basics::{Log, Set, narrow};
+use crate::broker::Broker;
 use crate::promise::{Exception, Loss};
 use crate::quorum::{Kind, Quorum};
 use crate::quorums::Quorums;
@@ -22,6 +23,7 @@ pub(crate) const LEADER_IS_ELECTED: &str = "a partition gets a leader once all i
 pub(crate) const COMPARED: &str = "all logs are compared";
 pub(crate) const NOT_AWAITED: &str = "an absent replica is not awaited";
 pub(crate) const DIVERGED: &str = "an offline partition's logs diverge";
+pub(crate) const GAP: &str = "a log with a gap claims more than the complete one";
 pub(crate) const TWO_LEADERS: &str = "two brokers believe that they lead";
 pub(crate) const REPLACED: &str = "a replica has left the partition";
 
@@ -61,7 +63,7 @@ impl Model for Cluster {
     }
 
     fn next_state(&self, world: &World, action: Action) -> Option<World> {
-        world.after(action, self.scenario.min_isr, &mut self.quorums())
+        world.after(action, &self.scenario, &mut self.quorums())
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -113,7 +115,10 @@ fn situations() -> Vec<Property<Cluster>> {
         Property::sometimes(NOT_AWAITED, |_, world: &World| {
             matches!(
                 world.quorum.proposal.map(|it| it.kind),
-                Some(Kind::Election { is_complete: false, given_up, .. }) if given_up.is_empty()
+                Some(Kind::Election {
+                    is_complete: false,
+                    ..
+                })
             )
         }),
         Property::sometimes(DIVERGED, |_, world: &World| {
@@ -129,8 +134,13 @@ fn situations() -> Vec<Property<Cluster>> {
             let is_gone = |id: &u32| !world.quorum.row.replicas.has(narrow(*id));
             cluster.scenario.replicas.iter().any(is_gone)
         }),
-        Property::sometimes(Exception::NotReported.heading(), |_, world: &World| {
-            world.loss == Some(Loss::Excepted(Exception::NotReported))
+        Property::sometimes(GAP, |_, world: &World| {
+            let acknowledged = world.ledger.acknowledged.end();
+            let misleads = |broker: &Broker| {
+                let claimed = broker.claimed.map_or(0, Log::end);
+                broker.log.end() < acknowledged && claimed > acknowledged
+            };
+            world.quorum.proposal.is_some() && world.brokers.iter().any(misleads)
         }),
         Property::sometimes(Exception::OnlyOutOfSync.heading(), |_, world: &World| {
             world.loss == Some(Loss::Excepted(Exception::OnlyOutOfSync))

@@ -20,13 +20,12 @@ use dmq_metadata::FeatureLevel;
 use stateright::HasDiscoveries;
 
 use self::checker::{
-    COMPARED, DIVERGED, FENCE_DROPS_NONE, LAST_COPY_STAYS, LEADER_HAS_RECORDS, MOVE_COMPLETES,
+    COMPARED, DIVERGED, FENCE_DROPS_NONE, GAP, LAST_COPY_STAYS, LEADER_HAS_RECORDS, MOVE_COMPLETES,
     NOT_AWAITED, REPLACED, TWO_LEADERS, search,
 };
 use self::promise::Exception;
 use self::scenarios::Scenario;
 
-const NOT_REPORTED: &str = Exception::NotReported.heading();
 const OUT_OF_SYNC: &str = Exception::OnlyOutOfSync.heading();
 const REMOVED: &str = Exception::Removed.heading();
 
@@ -54,8 +53,12 @@ fn verify(scenario: Scenario, situations: &[&str]) {
 /// Checks that the search breaks these promises at level 9, whose `apply` is that of release 0.5.0.
 fn refute_level_9(scenario: Scenario, promises: &[&'static str]) {
     let level = FeatureLevel(9);
+    refute(Scenario { level, ..scenario }, promises);
+}
+
+fn refute(scenario: Scenario, promises: &[&'static str]) {
     let until = HasDiscoveries::AllOf(promises.iter().copied().collect());
-    let outcome = search(Scenario { level, ..scenario }, until);
+    let outcome = search(scenario, until);
     for promise in promises {
         let mut broken = outcome.broken.iter();
         assert!(broken.any(|(name, _)| name == promise), "held: {promise}");
@@ -89,7 +92,7 @@ mod short {
     fn pair_diverges() {
         verify(
             scenarios::PAIR_DIVERGENCE,
-            &[COMPARED, DIVERGED, TWO_LEADERS],
+            &[COMPARED, DIVERGED, GAP, TWO_LEADERS],
         );
     }
 
@@ -117,10 +120,17 @@ mod short {
     #[test]
     #[ignore = "needs an optimised build: cargo xtask test model"]
     fn pair_has_an_outage() {
-        verify(
-            scenarios::PAIR_OUTAGE,
-            &[NOT_AWAITED, NOT_REPORTED, OUT_OF_SYNC],
-        );
+        verify(scenarios::PAIR_OUTAGE, &[NOT_AWAITED, OUT_OF_SYNC]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn end_offsets_alone_elect_a_log_with_a_gap() {
+        let scenario = Scenario {
+            finds_gaps: false,
+            ..scenarios::PAIR_DIVERGENCE
+        };
+        refute(scenario, &[LEADER_HAS_RECORDS]);
     }
 
     #[test]
@@ -156,8 +166,14 @@ mod long {
 
     #[test]
     #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn three_replicas_have_gaps() {
+        verify(scenarios::POWER_CUT, &[COMPARED, GAP]);
+    }
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
     fn three_replicas_have_an_outage() {
-        verify(scenarios::OUTAGE, &[NOT_AWAITED, NOT_REPORTED, OUT_OF_SYNC]);
+        verify(scenarios::OUTAGE, &[NOT_AWAITED, OUT_OF_SYNC]);
     }
 
     #[test]
@@ -175,9 +191,6 @@ mod long {
     #[test]
     #[ignore = "needs an optimised build: cargo xtask test model"]
     fn pair_moves_through_an_outage() {
-        verify(
-            scenarios::PAIR_MOVE_OUTAGE,
-            &[COMPARED, NOT_REPORTED, REMOVED],
-        );
+        verify(scenarios::PAIR_MOVE_OUTAGE, &[COMPARED, REMOVED]);
     }
 }

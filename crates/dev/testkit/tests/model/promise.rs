@@ -7,7 +7,6 @@ use crate::quorum::{Kind, Proposal, Row};
 /// The only ways in which a record may be lost. A test compares them with the manual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Exception {
-    NotReported,
     OnlyOutOfSync,
     Removed,
     /// The model has no such fault.
@@ -17,8 +16,7 @@ pub(crate) enum Exception {
 }
 
 impl Exception {
-    pub(crate) const ALL: [Self; 5] = [
-        Self::NotReported,
+    pub(crate) const ALL: [Self; 4] = [
         Self::OnlyOutOfSync,
         Self::Removed,
         Self::Damaged,
@@ -28,7 +26,6 @@ impl Exception {
     /// Returns its heading in `guarantees.md`.
     pub(crate) const fn heading(self) -> &'static str {
         match self {
-            Self::NotReported => "A replica does not report its log in time",
             Self::OnlyOutOfSync => "Only a replica that was out of sync has the record",
             Self::Removed => "A move has removed the replica",
             Self::Damaged => "A log is damaged unnoticed",
@@ -131,11 +128,9 @@ impl Ledger {
         leader: Log,
         proposal: Option<Proposal>,
     ) -> Result<(), Loss> {
-        let (absent, given_up) = match proposal.map(|it| it.kind) {
-            Some(Kind::Election {
-                absent, given_up, ..
-            }) => (absent, given_up),
-            _ => Default::default(),
+        let absent = match proposal.map(|it| it.kind) {
+            Some(Kind::Election { absent, .. }) => absent,
+            _ => Set::default(),
         };
         // The replicas that have a later record have the first missing one too.
         let missing = leader.shared(self.acknowledged);
@@ -144,19 +139,9 @@ impl Ledger {
             !self.in_sync[usize::from(missing)].has(id)
                 && (absent.has(id) || leader.diverges_from(brokers[usize::from(id)].log))
         };
-        // A replica that has not reported has not read the new epoch either. It can go on leading, or
-        // go on following a deposed leader, and so acknowledge more records.
-        let is_astray = |id: Id| {
-            let own = brokers[usize::from(id)];
-            let can_follow = |leader: &Broker| own.can_follow(id, leader);
-            brokers.iter().any(can_follow)
-        };
-        let is_guess = row.leader.is_some_and(|id| given_up.has(id));
-        if holders.is_empty() && !given_up.iter().any(is_astray) {
+        if holders.is_empty() {
             Ok(())
-        } else if is_guess || (holders - given_up).is_empty() {
-            Err(Loss::Excepted(Exception::NotReported))
-        } else if (holders - given_up).iter().all(is_out_of_sync) {
+        } else if holders.iter().all(is_out_of_sync) {
             Err(Loss::Excepted(Exception::OnlyOutOfSync))
         } else {
             Err(Loss::WrongLeader)

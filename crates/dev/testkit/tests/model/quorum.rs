@@ -5,29 +5,29 @@ use std::time::Duration;
 use dmq_controller::LocalState;
 use dmq_controller::elections::{ConnectionSettings, Elections, Found, Questions, RoundPlan};
 use dmq_controller::removals::{Heartbeats, Removals};
+use dmq_metadata::ceilings::Ceiling;
 use dmq_metadata::fixtures::{
     Cluster, assigned, by_name, isr_proposal, kafka_broker, reassign, serving_at, set,
 };
 use dmq_metadata::longest_log::{Coverage, LogEnd};
 use dmq_metadata::{
-    BrokerEpoch, BrokerId, BrokerIncarnation, Command, DirectoryId, Election, Incarnation,
-    IsrMember, LeaderEpoch, MIN_INSYNC_REPLICAS, MemberId, NodeId, Partition, PartitionEpoch,
-    PartitionId, RegisterBroker, SetLogComparison, Term, UpdateLeader, UpdatePartition,
+    BrokerEpoch, BrokerId, BrokerIncarnation, Command, DirectoryId, Election, FeatureLevel,
+    Incarnation, IsrMember, LeaderEpoch, MIN_INSYNC_REPLICAS, MemberId, NodeId, Partition,
+    PartitionEpoch, PartitionId, RegisterBroker, SetLogComparison, Term, UpdateLeader,
+    UpdatePartition,
 };
 use dmq_raft::Role;
 use dmq_replica::{MemberIdentity, Status};
 use uuid::Uuid;
 
-use crate::basics::{Id, Log, Set, narrow};
+use crate::basics::{Id, Report, Set, narrow};
 use crate::broker::IsrChange;
 use crate::epochs::{Epoch, Epochs};
 use crate::scenarios::Scenario;
 
 const TOPIC: &str = "t";
-/// The time before each response, which is longer than any backoff.
-const ROUND: Duration = Duration::from_mins(10);
-/// No number of rounds adds up to this, so only [`Input::Timeout`] ends a wait.
-const ELECTION_WAIT: Duration = Duration::from_hours(1_000_000);
+/// The time between two rounds, which is longer than any delay or backoff.
+const ROUND: Duration = Duration::from_hours(1);
 
 /// What reaches the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -46,11 +46,9 @@ pub(crate) enum Input {
     /// An empty target cancels.
     Reassign(&'static [u32]),
     /// The controller runs a round of elections in which only this broker responds.
-    Report(Id, Log),
+    Report(Id, Report),
     /// A broker that has read all metadata sends a heartbeat.
     Heartbeat(Id),
-    /// The wait for the replicas' logs runs out.
-    Timeout,
     /// What the controller has proposed is applied.
     Commit,
     /// A controller without any memory takes over.
@@ -83,13 +81,11 @@ pub(crate) struct Summary {
     pub(crate) epochs: u8,
     pub(crate) row: Row,
     pub(crate) fenced: Set,
-    /// The fenced brokers that this controller has seen without a replica.
-    idle: Set,
+    /// The stored ceilings, with the ranks of their epochs.
+    ceilings: Vec<(Id, LeaderEpoch, u64, Option<LeaderEpoch>)>,
+    /// Only those about the offline partition.
     responses: Vec<Response>,
     pub(crate) proposal: Option<Proposal>,
-    /// Whether that has happened since the partition last had a leader.
-    has_timed_out: bool,
-    has_failed_over: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -98,8 +94,7 @@ struct Response {
     leader_epoch: LeaderEpoch,
     up_to: Option<LeaderEpoch>,
     end: (Option<LeaderEpoch>, u64),
-    /// For a leader's response, the brokers that have been fenced ever since.
-    absent: Option<Set>,
+    before_gap: (Option<LeaderEpoch>, u64),
 }
 
 /// A command of the controller that has yet to be applied.
@@ -119,8 +114,6 @@ pub(crate) enum Kind {
         is_complete: bool,
         /// The brokers that were fenced when the controller decided.
         absent: Set,
-        /// The replicas whose responses it had stopped waiting for.
-        given_up: Set,
     },
     Removal,
 }
@@ -145,8 +138,10 @@ impl Quorum {
             cluster.expect(Command::RegisterBroker(kafka_broker(id)));
             cluster.unfence(id);
         }
-        let enabled = true;
-        cluster.expect(Command::SetLogComparison(SetLogComparison { enabled }));
+        cluster.expect(Command::SetLogComparison(SetLogComparison {
+            enabled: true,
+            has_worked: scenario.level >= FeatureLevel::UNLIMITED_WAIT,
+        }));
         cluster.expect(assigned(TOPIC, &[scenario.replicas]));
         // A leader can now send an earlier partition epoch.
         cluster.set_isr(TOPIC, 0, &scenario.replicas[..1]);
@@ -183,7 +178,13 @@ impl Quorum {
             response.leader_epoch = rank(response.leader_epoch);
             response.up_to = response.up_to.map(rank);
             response.end.0 = response.end.0.map(rank);
+            response.before_gap.0 = response.before_gap.0.map(rank);
         }
+        let ranked = |(id, ceiling): (Id, Ceiling)| {
+            let (leader_epoch, last) = (rank(ceiling.leader_epoch), ceiling.last_epoch.map(rank));
+            (id, leader_epoch, ceiling.end_offset, last)
+        };
+        summary.ceilings = self.ceilings().map(ranked).collect();
         summary
     }
 
@@ -207,6 +208,12 @@ impl Quorum {
 
     fn partition(&self) -> Partition {
         Partition::clone(&self.cluster.partition(TOPIC, 0))
+    }
+
+    fn ceilings(&self) -> impl Iterator<Item = (Id, Ceiling)> {
+        let (image, partition) = (&self.cluster.image, self.partition());
+        let ceiling = move |id: Id| Some((id, image.ceiling(&partition, BrokerId(id.into()))?));
+        Set::ALL.iter().filter_map(ceiling)
     }
 
     fn handle(&mut self, input: Input) -> Option<()> {
@@ -238,19 +245,10 @@ impl Quorum {
                 partition_epoch: None,
             }),
             Input::Reassign(target) => reassign(TOPIC, 0, target),
-            Input::Report(id, log) => {
-                self.now += ROUND;
-                return self.run_round(Some((id, log)));
-            }
+            Input::Report(id, report) => return self.run_round(Some((id, report))),
             Input::Heartbeat(id) => {
                 self.summary.proposal.is_none().then_some(())?;
                 self.receive_heartbeats(Set::only(id), self.cluster.image.kafka_offset());
-                return self.summary.proposal.map(drop);
-            }
-            Input::Timeout => {
-                self.now += ELECTION_WAIT;
-                self.summary.has_timed_out = true;
-                self.run_round(None);
                 return self.summary.proposal.map(drop);
             }
             Input::Commit => {
@@ -269,21 +267,22 @@ impl Quorum {
                 self.elections = Elections::default();
                 self.removals = Removals::default();
                 self.proposed.clear();
-                self.summary = Summary {
-                    has_failed_over: true,
-                    ..Summary::default()
-                };
+                self.summary = Summary::default();
                 return Some(());
             }
         };
         self.cluster.run(command).ok().map(drop)
     }
 
-    /// Returns `None` while a response that the controller remembers still refers to the epoch.
+    /// Returns `None` while a response or a ceiling still refers to the epoch.
     fn remove_epoch(&mut self, epoch: Epoch) -> Option<()> {
         let real = Some(self.epochs.real(epoch));
         let mut responses = self.summary.responses.iter();
-        let is_remembered = responses.any(|it| it.end.0 == real || it.up_to == real);
+        let is_remembered = responses
+            .any(|it| [it.end.0, it.before_gap.0, it.up_to].contains(&real))
+            || self
+                .ceilings()
+                .any(|(_, ceiling)| ceiling.last_epoch == real);
         (!is_remembered).then(|| self.epochs.remove(epoch))
     }
 
@@ -335,11 +334,12 @@ impl Quorum {
     }
 
     /// Returns `None` unless the round has a question for the broker that responds.
-    fn run_round(&mut self, responder: Option<(Id, Log)>) -> Option<()> {
+    fn run_round(&mut self, responder: Option<(Id, Report)>) -> Option<()> {
         // The server starts no round while it waits for a commit.
         if self.summary.proposal.is_some() {
             return None;
         }
+        self.now += ROUND;
         let status = controller_status();
         let local = LocalState {
             now: self.now,
@@ -348,20 +348,25 @@ impl Quorum {
         };
         let questions = ask(&mut self.elections, local);
         let mut found = Found::default();
-        if let Some((id, log)) = responder {
+        if let Some((id, report)) = responder {
             let broker = BrokerId(id.into());
             let question = *questions.get(&broker)?.first()?;
-            let end = log.log_end(&self.epochs, question.up_to);
+            let end = report.log_end(&self.epochs, question.up_to);
             found.ends.push((broker, question, end));
             let leader_epoch = self.cluster.partition(TOPIC, 0).leader_epoch;
             self.summary.record(id, leader_epoch, question.up_to, end);
         }
         self.proposed = self.elections.finish_round(local, found, local);
+        // A ceiling is stored at once, which keeps the search small.
+        if let Some(ceilings) = self
+            .proposed
+            .pop_if(|it| matches!(it, Command::SetCeilings(_)))
+        {
+            self.cluster.expect(ceilings);
+        }
         let mut commands = self.proposed.clone();
         if let Some(update) = commands.iter_mut().flat_map(Command::elections_mut).next() {
-            let open = ask(&mut self.elections.clone(), local).into_keys();
-            let unanswered = Set::of(&open.collect::<Vec<_>>());
-            self.summary.proposal = Some(self.summary.election(update.election, unanswered));
+            self.summary.proposal = Some(self.summary.election(update.election));
         }
         Some(())
     }
@@ -377,16 +382,10 @@ impl Summary {
             leader_epoch: epochs.position(stored.leader_epoch),
             target: stored.reassignment.as_ref().map(|it| Set::of(&it.target)),
         };
-        self.idle = (self.idle | (fenced - self.fenced - row.replicas)) & fenced;
         self.row = row;
         self.fenced = fenced;
-        self.responses.retain_mut(|response| {
-            response.absent = response.absent.map(|absent| absent & fenced);
-            let is_current = response.leader_epoch == stored.leader_epoch;
-            response.absent.map_or(is_current, |it| !it.is_empty())
-        });
-        self.has_timed_out &= row.leader.is_none();
-        self.has_failed_over &= row.leader.is_none();
+        self.responses
+            .retain(|response| response.leader_epoch == stored.leader_epoch);
     }
 
     fn record(
@@ -396,12 +395,16 @@ impl Summary {
         up_to: Option<LeaderEpoch>,
         end: LogEnd,
     ) {
+        if self.row.leader.is_some() {
+            return;
+        }
+        let before_gap = end.before_gap();
         self.responses.push(Response {
             broker,
             leader_epoch,
             up_to,
             end: (end.epoch, end.offset),
-            absent: self.row.leader.map(|_| self.fenced & self.row.replicas),
+            before_gap: (before_gap.epoch, before_gap.offset),
         });
         self.responses.sort_unstable();
     }
@@ -409,23 +412,18 @@ impl Summary {
     /// Forgets what was known about a broker's previous process.
     fn forget(&mut self, id: Id) {
         self.fenced = self.fenced - Set::only(id);
-        self.idle = self.idle - Set::only(id);
-        self.responses.retain_mut(|response| {
-            response.absent = response.absent.map(|absent| absent - Set::only(id));
-            response.absent.is_some() || response.broker != id
-        });
+        self.responses.retain(|response| response.broker != id);
         if let Some(proposal) = &mut self.proposal {
             proposal.has_broker_restarted |= proposal.broker == id;
         }
     }
 
-    fn election(&self, election: Election, unanswered: Set) -> Proposal {
+    fn election(&self, election: Election) -> Proposal {
         let choice = election.choice().expect("the controller compares logs");
         let absent = self.fenced & self.row.replicas;
         let kind = Kind::Election {
             is_complete: choice.coverage == Coverage::Complete,
             absent,
-            given_up: (absent | unanswered).filter(|_| self.has_timed_out),
         };
         Proposal::new(kind, choice.broker)
     }
@@ -447,9 +445,10 @@ fn ask(elections: &mut Elections, local: LocalState<'_>) -> Questions {
     let connection = ConnectionSettings {
         is_automatic: false,
         has_listener: true,
-        election_wait: ELECTION_WAIT,
+        has_worked: true,
+        election_wait: Duration::ZERO,
     };
-    let RoundPlan::Elect(questions) = elections.start_round(local, Some(connection)) else {
+    let RoundPlan::Ask(questions) = elections.start_round(local, Some(connection)) else {
         unreachable!("the node is the controller, and compares logs");
     };
     questions

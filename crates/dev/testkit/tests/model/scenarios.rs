@@ -11,6 +11,8 @@ use crate::world::Action;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scenario {
     pub(crate) level: FeatureLevel,
+    /// Whether the controller searches logs for gaps, as it does outside these tests.
+    pub(crate) finds_gaps: bool,
     pub(crate) replicas: &'static [u32],
     pub(crate) min_isr: u32,
     /// What an administrator may request. An empty target cancels the move.
@@ -26,6 +28,8 @@ pub(crate) struct Budget {
     pub(crate) crashes: u8,
     /// How many of the crashes may take any number of records from the end of the log.
     pub(crate) lost_tails: u8,
+    /// How many of those may leave the log's end offset as it was.
+    pub(crate) gaps: u8,
     /// A running broker is fenced, or a leader removes a follower from the ISR.
     pub(crate) stalls: u8,
     /// An administrator or the balancer elects a replica that is in sync.
@@ -33,23 +37,22 @@ pub(crate) struct Budget {
     /// New targets and cancels.
     pub(crate) requests: u8,
     pub(crate) failovers: u8,
-    /// The controller's wait for the replicas' logs runs out.
-    pub(crate) timeouts: u8,
 }
 
 const NOTHING: Budget = Budget {
     writes: 0,
     crashes: 0,
     lost_tails: 0,
+    gaps: 0,
     stalls: 0,
     elections: 0,
     requests: 0,
     failovers: 0,
-    timeouts: 0,
 };
 
 const THREE: Scenario = Scenario {
     level: FeatureLevel::MAX,
+    finds_gaps: true,
     replicas: &[0, 1, 2],
     min_isr: 2,
     targets: &[],
@@ -95,13 +98,23 @@ pub(crate) const LAX_DIVERGENCE: Scenario = Scenario {
     ..THREE
 };
 
+pub(crate) const POWER_CUT: Scenario = Scenario {
+    budget: Budget {
+        writes: 2,
+        crashes: 3,
+        lost_tails: 2,
+        gaps: 2,
+        ..NOTHING
+    },
+    ..THREE
+};
+
 pub(crate) const OUTAGE: Scenario = Scenario {
     budget: Budget {
         writes: 1,
         crashes: 3,
         stalls: 1,
         failovers: 1,
-        timeouts: 1,
         lost_tails: 2,
         ..NOTHING
     },
@@ -152,6 +165,7 @@ pub(crate) const PAIR_DIVERGENCE: Scenario = Scenario {
         crashes: 2,
         elections: 1,
         lost_tails: 2,
+        gaps: 2,
         ..NOTHING
     },
     ..PAIR
@@ -163,8 +177,8 @@ pub(crate) const PAIR_OUTAGE: Scenario = Scenario {
         crashes: 3,
         stalls: 1,
         failovers: 1,
-        timeouts: 1,
         lost_tails: 2,
+        gaps: 1,
         ..NOTHING
     },
     ..PAIR
@@ -204,7 +218,6 @@ pub(crate) const PAIR_MOVE_OUTAGE: Scenario = Scenario {
         stalls: 1,
         elections: 1,
         requests: 1,
-        timeouts: 1,
         ..NOTHING
     },
     ..PAIR
@@ -232,10 +245,10 @@ impl fmt::Display for Scenario {
             budget.writes,
             budget.crashes,
             budget.lost_tails,
+            budget.gaps,
             budget.stalls,
             budget.elections,
             budget.failovers,
-            budget.timeouts,
         ];
         counts
             .iter()
@@ -253,6 +266,15 @@ impl Budget {
         if matches!(action, Action::Crash { lost: 1.., .. }) {
             self.lost_tails = self.lost_tails.checked_sub(1)?;
         }
+        if matches!(
+            action,
+            Action::Crash {
+                leaves_gap: true,
+                ..
+            }
+        ) {
+            self.gaps = self.gaps.checked_sub(1)?;
+        }
         let left = match action {
             Action::Write(_) => &mut self.writes,
             Action::Crash { .. } => &mut self.crashes,
@@ -260,11 +282,11 @@ impl Budget {
             Action::Elect(_) => &mut self.elections,
             Action::Reassign(_) => &mut self.requests,
             Action::Failover => &mut self.failovers,
-            Action::Timeout => &mut self.timeouts,
             _ => return Some(()),
         };
         *left = left.checked_sub(1)?;
         self.lost_tails = self.lost_tails.min(self.crashes);
+        self.gaps = self.gaps.min(self.lost_tails);
         Some(())
     }
 }

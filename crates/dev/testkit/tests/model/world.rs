@@ -14,6 +14,7 @@ pub(crate) enum Action {
     Crash {
         broker: Id,
         lost: u8,
+        leaves_gap: bool,
     },
     /// The quorum fences a broker that is still running.
     Suspect(Id),
@@ -24,7 +25,6 @@ pub(crate) enum Action {
     Elect(Id),
     Reassign(&'static [u32]),
     Failover,
-    Timeout,
     /// A broker that has crashed starts again. It may just as well stay down.
     Restart(Id),
 
@@ -90,7 +90,13 @@ impl World {
         let brokers = scenario.brokers();
         for broker in (brokers & self.running()).iter() {
             let end = self.brokers[usize::from(broker)].log.end();
-            actions.extend((0..=end).map(|lost| Action::Crash { broker, lost }));
+            let crash = |lost, leaves_gap| Action::Crash {
+                broker,
+                lost,
+                leaves_gap,
+            };
+            actions.extend((0..=end).map(|lost| crash(lost, false)));
+            actions.extend((1..=end).map(|lost| crash(lost, true)));
         }
         let unfenced = (brokers & self.running()) - self.quorum.fenced;
         actions.extend(unfenced.iter().map(Action::Suspect));
@@ -101,7 +107,7 @@ impl World {
         );
         actions.extend(row.isr.iter().map(Action::Elect));
         actions.extend(scenario.targets.iter().copied().map(Action::Reassign));
-        actions.extend([Action::Failover, Action::Timeout]);
+        actions.push(Action::Failover);
     }
 
     /// Lists the steps that the brokers and the controller may be able to take.
@@ -130,18 +136,18 @@ impl World {
     pub(crate) fn after(
         &self,
         action: Action,
-        min_isr: u32,
+        scenario: &Scenario,
         quorums: &mut Quorums,
     ) -> Option<Self> {
         let mut next = *self;
-        next.take(action, quorums)?;
-        next.loss = next.settle(self, action, min_isr).err();
+        next.take(action, scenario, quorums)?;
+        next.loss = next.settle(self, action, scenario.min_isr).err();
         next.round_epochs();
         next.remove_unused_epochs(quorums);
         (next != *self).then_some(next)
     }
 
-    fn take(&mut self, action: Action, quorums: &mut Quorums) -> Option<()> {
+    fn take(&mut self, action: Action, scenario: &Scenario, quorums: &mut Quorums) -> Option<()> {
         self.budget.spend(action)?;
         let input = match action {
             Action::Write(id) => {
@@ -149,8 +155,12 @@ impl World {
                 broker.log.append(broker.epoch);
                 return Some(());
             }
-            Action::Crash { broker, lost } => {
-                self.brokers[usize::from(broker)].crash(lost);
+            Action::Crash {
+                broker,
+                lost,
+                leaves_gap,
+            } => {
+                self.brokers[usize::from(broker)].crash(lost, leaves_gap);
                 self.ledger.survive_crash(&self.brokers, self.quorum.row);
                 return Some(());
             }
@@ -184,7 +194,8 @@ impl World {
                 if broker.leadership.is_none() || broker.epoch != self.quorum.row.leader_epoch {
                     self.read_metadata(id, quorums)?;
                 }
-                Input::Report(id, broker.log)
+                let broker = self.brokers[usize::from(id)];
+                Input::Report(id, broker.report(scenario.finds_gaps))
             }
             Action::Heartbeat(id) => {
                 self.read_metadata(id, quorums)?;
@@ -196,7 +207,6 @@ impl World {
             Action::Elect(id) => Input::Elect(id),
             Action::Reassign(target) => Input::Reassign(target),
             Action::Failover => Input::Failover,
-            Action::Timeout => Input::Timeout,
             Action::Commit => Input::Commit,
         };
         self.send(input, quorums)
@@ -278,7 +288,8 @@ impl World {
         for epoch in (0..self.quorum.epochs).rev() {
             let uses = |broker: &Broker| {
                 let is_leader = broker.leadership.is_some() || broker.request.is_some();
-                (is_leader && broker.epoch == epoch) || broker.log.records().contains(&epoch)
+                let log = broker.claimed.unwrap_or(broker.log);
+                (is_leader && broker.epoch == epoch) || log.records().contains(&epoch)
             };
             if self.loss.is_some()
                 || self.brokers.iter().any(uses)
@@ -289,6 +300,9 @@ impl World {
             self.ledger.acknowledged.skip(epoch);
             for broker in &mut self.brokers {
                 broker.log.skip(epoch);
+                if let Some(claimed) = &mut broker.claimed {
+                    claimed.skip(epoch);
+                }
                 broker.epoch -= u8::from(broker.epoch > epoch);
             }
         }

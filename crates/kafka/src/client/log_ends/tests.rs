@@ -7,7 +7,7 @@ use kafka_protocol::messages::fetch_response::{
 use kafka_protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
 };
-use kafka_protocol::messages::{FetchResponse, ListOffsetsResponse};
+use kafka_protocol::messages::{FetchResponse, ListOffsetsResponse, TopicName};
 
 use super::*;
 use crate::client::tests::response;
@@ -283,10 +283,7 @@ fn partition_with_a_leader_can_have_records_of_its_epoch() {
 
 #[test]
 fn question_up_to_an_epoch_takes_one_fetch() {
-    let found = LogEnd {
-        epoch: Some(LeaderEpoch(2)),
-        offset: 4,
-    };
+    let found = LogEnd::new(Some(LeaderEpoch(2)), 4);
     for (outcome, expected) in [
         (Ok((0, 4)), Some(found)),
         (Err(ResponseError::OffsetOutOfRange), None),

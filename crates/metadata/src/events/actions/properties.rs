@@ -146,6 +146,8 @@ impl<'a> Collector<'a> {
             KafkaValue::LostOffsets(_)
             | KafkaValue::AbandonedOffsets(_)
             | KafkaValue::Unchecked(_)
+            | KafkaValue::ComparisonWorked
+            | KafkaValue::Ceiling(..)
             | KafkaValue::UncleanElections(_)
             | KafkaValue::Served(_) => return,
         };

@@ -48,9 +48,7 @@ pub(super) fn any_command(cluster: &Cluster, rng: &mut Rng) -> Command {
         }
         3..=6 => SetQuarantine::release(broker_id),
         7 => Command::DemoteBroker(DemoteBroker { broker_id }),
-        8 => Command::SetLogComparison(SetLogComparison {
-            enabled: rng.once_in(2),
-        }),
+        8 => Command::SetLogComparison(SetLogComparison::to(rng.once_in(2))),
         9..=12 => {
             let choice = LogChoice {
                 broker: broker_id,

@@ -352,9 +352,7 @@ fn move_to_a_quarantined_broker_holds_up_no_other_and_completes_on_probation() {
 #[test]
 fn copy_that_awaits_only_a_heartbeat_makes_room_for_the_next() {
     let mut kafka = fixtures::serving(BROKERS);
-    kafka.expect(Command::SetLogComparison(SetLogComparison {
-        enabled: true,
-    }));
+    kafka.expect(Command::SetLogComparison(SetLogComparison::to(true)));
     kafka.expect(Command::CreateTopic(CreateTopic {
         topic_id: key(0, 0).0,
         ..create_assigned("t0", &[&[1, 2], &[1, 2], &[1, 2]])

@@ -15,10 +15,10 @@ impl Log {
     pub(super) fn log_end(&self, up_to: Option<LeaderEpoch>) -> LogEnd {
         let is_asked = |(epoch, _): &&(LeaderEpoch, u64)| up_to.is_none_or(|last| *epoch <= last);
         let last = self.0.iter().rfind(is_asked);
-        LogEnd {
-            epoch: last.map(|(epoch, _)| *epoch),
-            offset: last.map_or(0, |(_, end)| *end),
-        }
+        LogEnd::new(
+            last.map(|(epoch, _)| *epoch),
+            last.map_or(0, |(_, end)| *end),
+        )
     }
 
     pub(super) fn append(&mut self, epoch: LeaderEpoch, records: u64) {

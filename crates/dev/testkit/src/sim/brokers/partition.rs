@@ -12,7 +12,7 @@ use dmq_metadata::{
 };
 
 use super::log::Log;
-use super::{Brokers, ELECTION_WAIT, Health, LAG_MAX, RECORD_BYTES, STEP, minimum_isr};
+use super::{Brokers, Health, LAG_MAX, RECORD_BYTES, STEP, minimum_isr};
 use crate::sim::history::Violation;
 use crate::sim::params::SECOND;
 
@@ -26,7 +26,6 @@ pub(super) struct SimPartition {
     replicas: BTreeMap<BrokerId, Replica>,
     /// The records that a producer with `acks=all` knows to be stored.
     acknowledged: Log,
-    offline_since: u64,
     /// The replicas whose records the guarantees allow the next leader to lack.
     excused: BTreeSet<BrokerId>,
     /// The brokers that have crashed since the row last changed.
@@ -272,11 +271,7 @@ impl SimPartition {
                 self.learn(update.broker_id, new, now)?;
             }
         }
-        if old.leader.is_some() {
-            self.offline_since = now;
-        }
         let allows_unclean = image.allows_unclean(new.topic_id);
-        let has_timed_out = now >= self.offline_since + ELECTION_WAIT;
         let is_unclean = new.is_unclean_successor_of(old);
         let winner = new.leader.and_then(|id| self.replicas.get(&id));
         for (&id, replica) in &self.replicas {
@@ -287,9 +282,7 @@ impl SimPartition {
                 replica.in_sync_records <= winner.log.shared(&self.acknowledged)
                     && (is_absent || has_diverged)
             });
-            // An eligible replica is awaited without limit.
-            let is_given_up = has_timed_out && is_absent && !old.has_committed_records(id);
-            let is_excepted = is_given_up || is_out_of_sync || !image.compares_logs();
+            let is_excepted = is_out_of_sync || !image.compares_logs();
             if allows_unclean || (is_unclean && is_excepted) {
                 self.excused.insert(id);
             }
