@@ -36,6 +36,7 @@ mod restore;
 mod secure;
 mod sized_moves;
 mod sizes;
+mod snapshots;
 mod soak;
 mod throttles;
 mod users;

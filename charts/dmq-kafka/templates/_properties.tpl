@@ -28,8 +28,6 @@ listener.name.{{ . }}.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.sec
 {{- if .Values.scram.enabled }}
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:broker;User:admin
-# Kafka can lose all SCRAM credentials if it replays a deletion on a snapshot that has none.
-metadata.log.max.snapshot.interval.ms=60000
 {{- end }}
 # A subdirectory, because Kafka rejects the lost+found directory at the root of a volume.
 log.dirs=/var/lib/kafka/data/log

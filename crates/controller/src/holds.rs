@@ -6,7 +6,7 @@
 
 mod fetches;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use dmq_kafka::Quorum;
@@ -215,6 +215,28 @@ impl Positions {
         last.is_served().then_some(last.offset)
     }
 
+    /// Returns the brokers that get no metadata until they restart.
+    pub fn stale_brokers(&self, image: &Image) -> BTreeSet<BrokerId> {
+        let ids = self.brokers.keys().copied().map(BrokerId);
+        ids.filter(|id| self.is_stale(image, *id)).collect()
+    }
+
+    /// Whether a broker that has applied the metadata up to `end` has a session that it must lose.
+    /// Once it is fenced, it stays so, because it does not catch up. `end` comes from a heartbeat, so
+    /// the fetches of another process with the broker's ID cannot fence it.
+    pub fn must_fence(&self, image: &Image, broker: BrokerId, end: u64) -> bool {
+        self.is_stale(image, broker)
+            && image.has_removal_after(broker, end)
+            && image.broker(broker).is_some_and(|broker| !broker.fenced)
+    }
+
+    fn is_stale(&self, image: &Image, broker: BrokerId) -> bool {
+        self.brokers.get(&broker.0).is_some_and(|position| {
+            let LastFetch { state, offset, .. } = position.last;
+            state == FetchState::Stale && image.has_removal_after(broker, offset)
+        })
+    }
+
     pub fn contacts(&self, term: Term, now: Duration) -> Contacts {
         let heartbeats = self.heartbeats.iter().filter(|_| term == self.term);
         let ages = heartbeats.map(|(id, at)| (BrokerId(*id), now.saturating_sub(*at)));
@@ -289,7 +311,8 @@ impl Positions {
                     FetchState::Lost
                     | FetchState::CaughtUp
                     | FetchState::Behind
-                    | FetchState::Snapshot => return None,
+                    | FetchState::Snapshot
+                    | FetchState::Stale => return None,
                 };
                 Some(Hold {
                     broker: BrokerId(id),

@@ -8,10 +8,13 @@ mod log_directories;
 mod lowerings;
 pub mod quorum;
 mod sick_brokers;
+mod stale_brokers;
 pub mod tokens;
 mod unfinished;
 mod versions;
 mod wording;
+
+use std::collections::BTreeSet;
 
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_api::rest::cluster_health::ClusterHealth;
@@ -19,7 +22,7 @@ use dmq_api::rest::jobs::Job;
 use dmq_controller::handshakes::Certificates;
 use dmq_controller::stalls;
 use dmq_metadata::reassignment::awaited_brokers;
-use dmq_metadata::{Image, StateCounts, WallTime};
+use dmq_metadata::{BrokerId, Image, StateCounts, WallTime};
 use dmq_rebalance::sizes::Snapshot;
 use dmq_replica::Status;
 use dmq_settings::quorum::MemberState;
@@ -43,6 +46,8 @@ pub struct HealthObservations<'a> {
     pub counts: StateCounts,
     pub connection: BrokerConnection,
     pub certificates: Certificates,
+    /// The brokers that get no metadata until they restart.
+    pub stale_brokers: BTreeSet<BrokerId>,
     /// `None` if this node has no secret key for delegation tokens.
     pub token_keys: Option<tokens::BrokerKeys>,
     pub sizes: Snapshot,
@@ -57,6 +62,7 @@ pub struct HealthObservations<'a> {
 pub fn assess_brokers(seen: &HealthObservations<'_>) -> BrokerHealth {
     let image = seen.image;
     let mut health = count(image, seen.counts).with_problems();
+    stale_brokers::assess(&mut health, &seen.stale_brokers);
     lowerings::report(image, &mut health);
     certificates::assess(&mut health, image, &seen.certificates, seen.now);
     tokens::assess(&mut health, image, seen.token_keys.as_ref());

@@ -75,6 +75,8 @@ enum Content {
     /// Nothing, not even the leader, because this node cannot tell yet whether it is behind the
     /// broker or the broker is foreign.
     Undecided,
+    /// Nothing, because the broker needs a snapshot, but would keep a replica that it has lost.
+    Stale,
     Snapshot {
         /// The lowest end offset of a snapshot that the broker can continue from.
         end_min: u64,
@@ -124,6 +126,11 @@ pub fn plan(
         Ok(()) | Err(ResponseError::UnknownLeaderEpoch) if is_suspect => suspect,
         Ok(()) => match content(request, partition, offset, context, log) {
             Content::Snapshot { .. } if is_unchecked => Content::Unchecked,
+            Content::Snapshot { .. }
+                if broker.is_some_and(|broker| misreads_snapshot(image, broker, partition)) =>
+            {
+                Content::Stale
+            }
             content => content,
         },
         Err(error) => Content::Redirect(error),
@@ -132,7 +139,7 @@ pub fn plan(
         Content::Redirect(_) | Content::Snapshot { .. } => true,
         // A follower sends the broker on to the next node.
         Content::Undecided => !leader.is_local,
-        Content::Lost | Content::Foreign | Content::Unchecked => false,
+        Content::Lost | Content::Foreign | Content::Unchecked | Content::Stale => false,
         // Before version 18, the request's high watermark is the highest possible one.
         Content::Records { entries, .. } => {
             !entries.is_empty() || partition.high_watermark < partition.fetch_offset
@@ -146,6 +153,19 @@ pub fn plan(
         responds_immediately,
         outcome: Ok((leader, content)),
     }
+}
+
+/// Whether the broker is running, and has yet to learn that it has lost a replica.
+///
+/// A process that knows no high watermark has acted on no metadata. Before version 18, a fetch does
+/// not show that, so a restarted broker waits until its registration has cleared the removal.
+fn misreads_snapshot(
+    image: &Image,
+    broker: dmq_metadata::BrokerId,
+    partition: &FetchPartition,
+) -> bool {
+    let offset = partition.fetch_offset.unsigned_abs();
+    partition.high_watermark >= 0 && image.has_removal_after(broker, offset)
 }
 
 /// Plans the response to a client that may not read the log.
@@ -247,12 +267,18 @@ impl Plan {
         matches!(self.content(), Some(Content::Lost | Content::Foreign))
     }
 
-    /// Whether the broker can follow this node. An unchecked one must be recorded as checked first.
+    /// Whether the broker gets nothing until it restarts, because it would misread a snapshot.
+    pub fn is_stale(&self) -> bool {
+        matches!(self.content(), Some(Content::Stale))
+    }
+
+    /// Whether the broker can follow this node. An unchecked one must be recorded as checked first,
+    /// and a stale one must restart.
     pub fn is_served(&self) -> bool {
         self.needs_snapshot()
             || matches!(
                 self.content(),
-                Some(Content::Records { .. } | Content::Unchecked)
+                Some(Content::Records { .. } | Content::Unchecked | Content::Stale)
             )
     }
 
@@ -331,7 +357,7 @@ impl Plan {
         let mut records = Vec::new();
         match content {
             Content::Redirect(error) => partition.error_code = error.code(),
-            Content::Lost | Content::Unchecked => {}
+            Content::Lost | Content::Unchecked | Content::Stale => {}
             Content::Foreign | Content::Undecided => return Err(ResponseError::BrokerNotAvailable),
             Content::Snapshot { .. } => {
                 let snapshot = snapshot.filter(|snapshot| self.can_offer(snapshot));

@@ -4,6 +4,7 @@ pub(crate) mod batch;
 mod entry;
 pub(crate) mod leader;
 pub(crate) mod records;
+mod saved;
 #[cfg(test)]
 mod tests;
 
@@ -15,6 +16,7 @@ use dmq_metadata::{Changes, Image};
 
 pub use self::entry::Backlog;
 pub(crate) use self::entry::{Entry, batches};
+pub use self::saved::CorruptRecords;
 
 /// A bounded buffer of the applied entries that have records, and the image that follows them.
 #[derive(Debug)]

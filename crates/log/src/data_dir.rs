@@ -11,6 +11,7 @@
 //!   restored      the backup that the directory was restored from
 //!   superseded    why the node yielded to another quorum of the same cluster
 //!   peers         peer addresses that the node has learned; written by the server
+//!   kafka-records the Kafka listener's recent records; saved by the server with each snapshot
 //!   log/          segments and spare segments
 //!   snapshots/    snapshot files
 //! ```

@@ -21,6 +21,8 @@ pub(crate) const ORIGIN: &str = "recovered";
 pub(crate) const RESTORED: &str = "restored";
 /// Records why the node yielded to another quorum of the same cluster.
 pub(crate) const SUPERSEDED: &str = "superseded";
+/// Has the recent records of the Kafka listener.
+pub(crate) const KAFKA_RECORDS: &str = "kafka-records";
 /// Suffix of the staging directory that a recovery or restore prepares.
 pub(crate) const STAGING_SUFFIX: &str = ".recovering";
 

@@ -36,6 +36,7 @@ mod format_version;
 mod frame;
 mod frames;
 mod identity;
+mod kafka_records;
 mod layout;
 mod log;
 mod plan;

@@ -3,15 +3,18 @@
 
 mod dedup;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::changes::{Change, Changes};
 use crate::command::{Command, Context, Decision};
 use crate::envelope::Envelope;
 use crate::events::{self, Action, EntryActions};
-use crate::ids::{FeatureLevel, LeaderEpoch, LogIndex, PartitionEpoch};
+use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch, LogIndex, PartitionEpoch};
 use crate::image::Image;
-use crate::kafka::{MalformedRow, Span, elections, holds, lost_offsets};
+use crate::kafka::{
+    MalformedRow, Span, elections, holds, lost_offsets, removal_offsets, repeated_credentials,
+};
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::reply::{Outcome, Reply};
@@ -35,6 +38,10 @@ pub struct Applied {
 struct Effects {
     rows: Vec<Change>,
     actions: Vec<Action>,
+    /// The brokers that have lost a replica.
+    losers: BTreeSet<BrokerId>,
+    /// See [`Span::repeated`].
+    repeated: Vec<Change>,
 }
 
 /// An error that prevents an entry from being applied. The image is unchanged, and the node must
@@ -87,7 +94,12 @@ pub fn apply(
         effects.rows = dedup::remove_expired(image);
         dedup::execute_once(image, envelope, &mut effects)
     };
-    let Effects { mut rows, actions } = effects;
+    let Effects {
+        mut rows,
+        actions,
+        losers,
+        repeated,
+    } = effects;
     events::record(image, envelope.wall_clock, &actions, &mut rows);
     let kafka = topics_before.and_then(|topics| {
         let is_noop = matches!(outcome, Ok(Reply::Noop(_))) && duplicate_of.is_none();
@@ -95,10 +107,14 @@ pub fn apply(
             image.kafka_offset(),
             (was_tiered, image.has_tiered_storage()),
         );
-        Span::of(start, envelope.wall_clock, topics, tiered, &rows, is_noop).map(Box::new)
+        let time = envelope.wall_clock;
+        Span::of(start, time, topics, tiered, &rows, repeated, is_noop).map(Box::new)
     });
     if let Some(span) = &kafka {
         image.set_kafka_offset(span.offsets.end);
+        let removals = removal_offsets::record(image, &losers, span.offsets.end);
+        image.update(&removals)?;
+        rows.extend(removals);
     }
     Ok(Applied {
         outcome,
@@ -158,6 +174,7 @@ pub fn start_new_history_at(image: &mut Image, index: LogIndex) -> Result<(), Ap
         let (offset, lost) = lost_offsets::start_at(image, index);
         image.update(lost.as_slice())?;
         image.update(holds::uncheck_all(image).as_slice())?;
+        image.update(repeated_credentials::distrust_all(image).as_slice())?;
         image.set_kafka_offset(offset);
     }
     image.update(&image.jobs().mark_stale())?;
@@ -199,12 +216,19 @@ fn execute(image: &mut Image, envelope: &Envelope, effects: &mut Effects) -> Out
     let bounds = ceilings::follow(image, &envelope.command, &decision.changes);
     decision.changes.extend(bounds);
     quarantine::mark_kept(image, &mut decision.changes);
+    let losers = removal_offsets::losers(image, &envelope.command, &decision.changes);
+    let forgotten = removal_offsets::forget(image, &decision.changes);
+    let repair = repeated_credentials::repair(image, &decision.changes);
+    decision.changes.extend(forgotten);
+    decision.changes.extend(repair.change);
     let actions = events::derive(image, envelope, &decision);
     // Only a bug could produce a row that does not parse. Rejecting its command keeps the snapshots
     // loadable, whereas stopping here would stop every node at the same entry.
     image.update(&decision.changes)?;
     effects.rows.extend(decision.changes);
     effects.actions = actions;
+    effects.losers = losers;
+    effects.repeated = repair.repeated;
     if let Some(level) = decision.feature_level {
         image.set_feature_level(level);
     }

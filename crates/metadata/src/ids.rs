@@ -157,6 +157,10 @@ impl FeatureLevel {
     pub const AUTOMATIC_ELECTIONS: Self = Self(10);
     /// The level at which the history records outages and recoveries, and is shared fairly.
     pub const FAIR_HISTORY: Self = Self(10);
+    /// The level that records where each Kafka broker last lost a replica.
+    pub const REMOVAL_OFFSETS: Self = Self(11);
+    /// The level that repeats the SCRAM credentials for a Kafka broker that may have dropped them.
+    pub const REPEATED_CREDENTIALS: Self = Self(11);
 }
 
 impl LeaderEpoch {

@@ -16,6 +16,8 @@ mod property_codec;
 mod quotas;
 pub(crate) mod record_offsets;
 mod registration;
+pub(crate) mod removal_offsets;
+pub(crate) mod repeated_credentials;
 mod scram;
 pub(crate) mod served;
 #[cfg(test)]
@@ -33,7 +35,7 @@ pub use self::features::{FEATURES, FeatureRange, FeatureUpdate, KRAFT_VERSION, M
 pub use self::holds::{HOLDS_MAX, Hold, HoldCause};
 pub use self::property_codec::NAME_LENGTH_MAX;
 pub use self::quotas::{EntityName, Quota, QuotaEntity, QuotaKey};
-pub use self::record_offsets::{BATCH_RECORDS, Span, TopicEdit, has_records};
+pub use self::record_offsets::{BATCH_RECORDS, Span, TopicEdit, has_records, is_transaction};
 pub use self::registration::{BrokerFeature, DIRECTORIES_MAX, Registration};
 pub use self::scram::{SCRAM_ITERATIONS, ScramCredential, ScramMechanism, ScramUser};
 pub use self::tokens::{DelegationToken, RENEWERS_MAX};

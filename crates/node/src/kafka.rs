@@ -11,9 +11,11 @@ mod heartbeats;
 mod lanes;
 mod login;
 mod quorum;
+mod saved_records;
 mod server;
 mod service;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Instant;
 
@@ -172,6 +174,12 @@ impl Kafka {
             certificate: presented.get(&BrokerId(id)).copied(),
         };
         brokers.map(|broker| progress(broker.id.0)).collect()
+    }
+
+    /// Returns the brokers that get no metadata until they restart. Only the controller knows them.
+    pub(crate) fn stale_brokers(&self) -> BTreeSet<BrokerId> {
+        let view = self.view();
+        self.positions().stale_brokers(&view.image)
     }
 
     /// Returns what the TLS handshakes show about the brokers' certificates.

@@ -20,6 +20,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use std::time::Duration;
 
 use dmq_controller::handshakes::Certificates;
 use dmq_kafka::auth::Policy;
+use dmq_metadata::BrokerId;
 use dmq_runtime::accounts::{Accounts, RateLimit};
 use dmq_runtime::brokers::BrokerClient;
 use dmq_runtime::config::Reloads;
@@ -98,6 +100,8 @@ pub struct KafkaListener {
     pub broker_progress: Arc<dyn Fn() -> Vec<BrokerProgress> + Send + Sync>,
     /// Returns what the TLS handshakes show about the brokers' certificates.
     pub certificates: Arc<dyn Fn() -> Certificates + Send + Sync>,
+    /// Returns the brokers that get no metadata until they restart.
+    pub stale_brokers: Arc<dyn Fn() -> BTreeSet<BrokerId> + Send + Sync>,
 }
 
 /// A member's REST server. One instance can serve any number of listeners.

@@ -168,8 +168,8 @@ settings! {
         "Thread pool sizes in the brokers' files that differ from Kafka's defaults, such as \
          num.io.threads=32,num.replica.fetchers=4; dynamic configs are checked against them";
     KAFKA_KEPT_RECORDS = "kafka.kept-records", Number(10, 100_000_000), "100000",
-        "Number of recent metadata records kept in memory; a broker that is further behind gets \
-         a snapshot; the default is reduced on nodes with little memory";
+        "Number of recent metadata records kept in memory and across restarts; a broker that is \
+         further behind needs a snapshot; the default is reduced on nodes with little memory";
     KAFKA_QUOTA_BURST_SECONDS = "kafka.quota-burst-seconds", Number(1, 86_400), "11",
         "Seconds of its controller_mutation_rate that a Kafka client may use at once; KRaft's \
          controller.quota.window.num times controller.quota.window.size.seconds";

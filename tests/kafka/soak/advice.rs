@@ -77,6 +77,7 @@ impl Trial<'_> {
                 self.release(|it| it["isAutomatic"] == false || it["strikes"] != 0)
                     .await?;
             }
+            Box::pin(self.restart_stale_brokers(&report)).await?;
             if report != last {
                 self.step(&report);
                 (changed, last) = (Instant::now(), report);
@@ -88,6 +89,19 @@ impl Trial<'_> {
             }
         }
         self.step("healthy");
+        Ok(())
+    }
+
+    /// The nodes keep so few records that a paused broker soon cannot replay a move.
+    async fn restart_stale_brokers(&mut self, report: &str) -> anyhow::Result<()> {
+        for id in 0..BROKERS {
+            if report.contains(&format!("broker {id} gets no metadata and stays fenced")) {
+                self.step(&format!("restarting broker {id}, as `check` advises"));
+                self.stop_broker(id).await?;
+                self.cluster.brokers[id].start()?;
+                self.cluster.brokers[id].wait_until_ready().await?;
+            }
+        }
         Ok(())
     }
 

@@ -16,6 +16,8 @@ pub enum FetchState {
     Behind,
     /// Sent to a snapshot. It does not fetch again until it has loaded that.
     Snapshot,
+    /// Needs a snapshot, but would misread it. It gets nothing until it restarts.
+    Stale,
     /// Held, because a recovery or restore has lost its offset.
     Lost,
     /// Held, because its log is from another history.
@@ -47,6 +49,8 @@ impl FetchState {
             }
         } else if !plan.is_served() {
             return None;
+        } else if plan.is_stale() {
+            Self::Stale
         } else if plan.needs_snapshot() {
             Self::Snapshot
         } else if plan.offset == image.kafka_offset() {
@@ -66,7 +70,10 @@ impl LastFetch {
     /// risk.
     pub(super) fn is_held(&self, is_lost: impl Fn(u64) -> bool, now: Duration) -> bool {
         match self.state {
-            FetchState::CaughtUp | FetchState::Behind | FetchState::Snapshot => false,
+            FetchState::CaughtUp
+            | FetchState::Behind
+            | FetchState::Snapshot
+            | FetchState::Stale => false,
             FetchState::Lost => is_lost(self.offset),
             FetchState::Foreign => now.saturating_sub(self.at) < FOREIGN_HELD_FOR,
         }

@@ -2,6 +2,8 @@
 
 mod simulation;
 
+use dmq_metadata::fixtures::{assigned, confirm_removal, reassign, restart_kafka_broker, serving};
+
 use super::*;
 
 const DIRECTORY: DirectoryId = DirectoryId::from_u128(100);
@@ -161,4 +163,38 @@ fn broker_that_falls_behind_keeps_the_time_when_it_was_caught_up() {
     positions.record(1, fetched(FetchState::Behind, start + LISTED_FOR), None);
     let (_, position) = positions.iter().next().unwrap();
     assert_eq!(position.caught_up_at, Some(start));
+}
+
+#[test]
+fn stale_broker_is_fenced_and_reported_until_it_restarts_but_is_not_held() {
+    let (mut cluster, broker) = (serving(3), BrokerId(3));
+    cluster.expect(assigned("orders", &[&[1, 2, 3]]));
+    let offset = cluster.image.kafka_offset();
+    cluster.expect(reassign("orders", 0, &[1, 2]));
+    cluster.expect(confirm_removal(&cluster.image, "orders"));
+    let (mut positions, now) = (Positions::default(), Duration::ZERO);
+    let fetch = |state| LastFetch {
+        offset,
+        ..fetched(state, now)
+    };
+
+    positions.record(3, fetch(FetchState::Behind), None);
+    assert!(!positions.must_fence(&cluster.image, broker, offset));
+    positions.record(3, fetch(FetchState::Stale), None);
+    assert!(positions.must_fence(&cluster.image, broker, offset));
+    let end = cluster.image.kafka_offset();
+    assert!(
+        !positions.must_fence(&cluster.image, broker, end),
+        "the fetch was not its own"
+    );
+    assert_eq!(held(&positions, false, now), []);
+
+    cluster.fence(3);
+    assert!(!positions.must_fence(&cluster.image, broker, offset));
+    assert_eq!(
+        positions.stale_brokers(&cluster.image),
+        BTreeSet::from([broker])
+    );
+    cluster.expect(restart_kafka_broker(&cluster.image, 3));
+    assert!(positions.stale_brokers(&cluster.image).is_empty());
 }

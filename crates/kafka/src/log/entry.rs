@@ -26,7 +26,7 @@ pub(crate) struct Entry {
     batches: LazyLock<Batches, Box<dyn FnOnce() -> Batches + Send>>,
 }
 
-/// Entries to encode ahead of their first use, without holding the log's lock.
+/// Entries to encode ahead of their first use, or to save, without holding the log's lock.
 #[derive(Debug)]
 pub struct Backlog(pub(super) Vec<Arc<Entry>>);
 
@@ -54,6 +54,23 @@ impl Entry {
             config_weight: config_weight(&span, &rows),
             batches: LazyLock::new(Box::new(move || encode(term, level, &span, &rows))),
         })
+    }
+
+    /// Creates an entry that was encoded earlier. `weight` is what [`Self::weight`] returned.
+    pub(super) fn encoded(
+        index: LogIndex,
+        offsets: Range<u64>,
+        weight: usize,
+        batches: Box<[Bytes]>,
+    ) -> Self {
+        let mut entry = Self {
+            index,
+            offsets,
+            config_weight: 0,
+            batches: LazyLock::new(Box::new(|| Some(batches))),
+        };
+        entry.config_weight = weight.saturating_sub(entry.record_count());
+        entry
     }
 
     pub(super) fn index(&self) -> LogIndex {
@@ -104,7 +121,7 @@ fn config_weight(span: &Span, rows: &[Change]) -> usize {
 }
 
 fn encode(term: Term, level: FeatureLevel, span: &Span, rows: &[Change]) -> Batches {
-    let records = records::of_entry(level, rows, &span.topics)?;
+    let records = records::of_entry(level, rows, span)?;
     if records.len() as u64 != span.offsets.end - span.offsets.start {
         return None;
     }

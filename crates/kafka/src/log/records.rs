@@ -7,7 +7,7 @@ mod security;
 use std::borrow::Cow;
 
 use bytes::BufMut;
-use dmq_metadata::kafka::{self, BATCH_RECORDS, KafkaValue, TopicEdit, Voter};
+use dmq_metadata::kafka::{self, KafkaValue, Span, Voter};
 use dmq_metadata::{
     Broker, BrokerId, Change, DirectoryId, FeatureLevel, Image, LeaderRecovery, Partition,
     Property, Scope, Topic, TopicId,
@@ -62,11 +62,11 @@ pub(crate) enum Record<'a> {
 pub(super) fn of_entry<'a>(
     level: FeatureLevel,
     rows: &'a [Change],
-    topics: &'a [TopicEdit],
+    span: &'a Span,
 ) -> Option<Vec<Record<'a>>> {
-    let mut records = Vec::with_capacity(rows.len() + 2);
-    let mut edits = topics.iter();
-    for row in rows {
+    let mut records = Vec::with_capacity(span.repeated.len() + rows.len() + 2);
+    let mut edits = span.topics.iter();
+    for row in span.repeated.iter().chain(rows) {
         let Change::PutTopic(topic) = row else {
             records.push(of_row(level, row)?);
             continue;
@@ -80,7 +80,7 @@ pub(super) fn of_entry<'a>(
     }
     if records.is_empty() {
         records.push(Record::NoOp);
-    } else if records.len() > BATCH_RECORDS {
+    } else if kafka::is_transaction(records.len(), &span.repeated) {
         records.insert(0, Record::BeginTransaction);
         records.push(Record::EndTransaction);
     }
@@ -123,6 +123,8 @@ fn of_property(level: FeatureLevel, row: &Property) -> Option<Record<'_>> {
         | KafkaValue::Served(_)
         | KafkaValue::ComparisonWorked
         | KafkaValue::Ceiling(..)
+        | KafkaValue::RemovalOffset(..)
+        | KafkaValue::IntactCredentials(_)
         | KafkaValue::Unchecked(_) => return None,
     })
 }

@@ -4,6 +4,8 @@ mod fetch;
 mod golden;
 mod import;
 mod properties;
+mod running_brokers;
+mod saved;
 
 use dmq_ids::{LogIndex, NodeId, Term};
 use dmq_metadata::fixtures::{self, apply_next, create_topic, envelope};

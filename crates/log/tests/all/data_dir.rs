@@ -423,3 +423,25 @@ fn directory_ids_are_random_uuids() {
         random_directory_id(&SimDisk::new(5)).unwrap()
     );
 }
+
+#[test]
+fn kafka_records_are_durable_and_a_failed_save_leaves_only_the_old_ones() {
+    let disk = formatted(SEGMENT_BYTES);
+    let dir = DataDir::open(&disk, root()).unwrap();
+    assert_eq!(dir.kafka_records(), Ok(None));
+    let saved = dir.save_kafka_records(|file| {
+        file.write_all(b"first ")?;
+        file.flush()?;
+        file.write_all(b"second")
+    });
+    assert_eq!((saved, disk.unsynced_changes()), (Ok(()), 0));
+
+    let files = disk.files();
+    disk.set_capacity(0);
+    assert!(
+        dir.save_kafka_records(|file| file.write_all(b"third"))
+            .is_err()
+    );
+    assert_eq!(dir.kafka_records(), Ok(Some(b"first second".to_vec())));
+    assert_eq!(disk.files(), files);
+}

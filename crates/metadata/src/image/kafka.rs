@@ -128,7 +128,8 @@ impl Image {
             Some(KafkaValue::Ceiling(key, ceiling)) => _ = kafka.ceilings.insert(key, ceiling),
             Some(KafkaValue::UncleanElections(it)) => kafka.unclean_elections = Some(it),
             Some(KafkaValue::Served(directories)) => kafka.served = directories,
-            None => {}
+            // These are read too rarely to keep them parsed.
+            Some(KafkaValue::RemovalOffset(..) | KafkaValue::IntactCredentials(_)) | None => {}
         }
         self.properties.insert(row.key(), row);
     }
@@ -183,7 +184,7 @@ impl<T> Table<T> {
         rows.map(|(row, value)| (&*row.0, &**value))
     }
 
-    pub(super) fn rows(&self) -> impl Iterator<Item = &Arc<Property>> {
+    pub(crate) fn rows(&self) -> impl Iterator<Item = &Arc<Property>> {
         self.0.keys().map(|row| &row.0)
     }
 

@@ -106,8 +106,8 @@ pub(super) fn parse(value: &str) -> Option<Arc<[Hold]>> {
     value.split(',').map(hold).collect()
 }
 
-/// Parses the value of [`UNCHECKED`].
-pub(super) fn parse_unchecked(value: &str) -> Option<Arc<[BrokerId]>> {
+/// Parses a list of brokers, such as the value of [`UNCHECKED`].
+pub(super) fn parse_brokers(value: &str) -> Option<Arc<[BrokerId]>> {
     let ids = value.split(',').map(|id| id.parse().ok().map(BrokerId));
     let ids: Option<Arc<[BrokerId]>> = ids.collect();
     ids.filter(|ids| ids.is_sorted())
@@ -138,7 +138,12 @@ pub(crate) fn uncheck_all(image: &Image) -> Option<Change> {
     put_list(image, UNCHECKED, brokers.map(|it| it.id.to_string()))
 }
 
-fn put_list(image: &Image, name: &str, items: impl Iterator<Item = String>) -> Option<Change> {
+/// Returns the change that stores a list, if it differs. An empty list has no property.
+pub(super) fn put_list(
+    image: &Image,
+    name: &str,
+    items: impl Iterator<Item = String>,
+) -> Option<Change> {
     let value = items.collect::<Vec<_>>().join(",");
     if image.property(&Scope::Kafka, name).unwrap_or_default() == value {
         None

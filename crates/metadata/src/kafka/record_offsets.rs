@@ -28,6 +28,8 @@ pub struct Span {
     pub timestamp: WallTime,
     /// One item for each [`Change::PutTopic`], in order.
     pub topics: Vec<TopicEdit>,
+    /// Unchanged SCRAM credentials, whose records come before those of the entry's rows.
+    pub repeated: Vec<Change>,
 }
 
 /// The difference between a topic row and the one that it replaces.
@@ -49,9 +51,10 @@ impl Span {
         mut topics: OrdMap<TopicId, Arc<Topic>>,
         tiered: (bool, bool),
         rows: &[Change],
+        repeated: Vec<Change>,
         is_noop: bool,
     ) -> Option<Self> {
-        let (mut records, mut edits) = (usize::from(is_noop), Vec::new());
+        let (mut records, mut edits) = (usize::from(is_noop) + repeated.len(), Vec::new());
         for row in rows {
             records += match row {
                 Change::PutTopic(new) => {
@@ -68,13 +71,14 @@ impl Span {
                 other => usize::from(has_records(other)),
             };
         }
-        if records > BATCH_RECORDS {
+        if is_transaction(records, &repeated) {
             records += TRANSACTION_MARKERS;
         }
         (records > 0).then_some(Self {
             offsets: start..start.saturating_add(records as u64),
             timestamp,
             topics: edits,
+            repeated,
         })
     }
 }
@@ -98,6 +102,11 @@ impl TopicEdit {
             configs,
         }
     }
+}
+
+/// Whether an entry's records are enclosed in the markers of a transaction.
+pub fn is_transaction(records: usize, repeated: &[Change]) -> bool {
+    records > BATCH_RECORDS || !repeated.is_empty()
 }
 
 /// Whether brokers are told about a change. If so, it has exactly one record, except that the

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use super::elections::{COMPARISON_WORKED, LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections};
 use super::holds::{self, HOLDS, UNCHECKED};
 use super::lost_offsets::{self, ABANDONED_OFFSETS, LOST_OFFSETS};
+use super::removal_offsets;
+use super::repeated_credentials::INTACT;
 use super::served::{self, SERVED};
 use super::voters::{self, ID_BASE, VOTERS};
 use super::{Acl, DelegationToken, Hold, Quota, ScramCredential, Voter, features};
@@ -40,6 +42,10 @@ pub enum KafkaValue {
     UncleanElections(Arc<UncleanElections>),
     /// In ID order.
     Served(Arc<[DirectoryId]>),
+    /// The end offset of the last entry that removed a replica from the broker.
+    RemovalOffset(BrokerId, u64),
+    /// The brokers that cannot have dropped a SCRAM credential, in ID order.
+    IntactCredentials(Arc<[BrokerId]>),
 }
 
 /// A property that does not have the format of its scope. The value is omitted, because it may be
@@ -79,7 +85,7 @@ impl KafkaValue {
                 lost_offsets::parse(value).map(Self::AbandonedOffsets)
             }
             (Scope::Kafka, HOLDS) => holds::parse(value).map(Self::Holds),
-            (Scope::Kafka, UNCHECKED) => holds::parse_unchecked(value).map(Self::Unchecked),
+            (Scope::Kafka, UNCHECKED) => holds::parse_brokers(value).map(Self::Unchecked),
             (Scope::Kafka, SERVED) => served::parse(value).map(Self::Served),
             (Scope::Kafka, LOG_COMPARISON) => (value == "true").then_some(Self::LogComparison),
             (Scope::Kafka, UNCLEAN_ELECTIONS) => {
@@ -87,6 +93,11 @@ impl KafkaValue {
             }
             (Scope::Kafka, COMPARISON_WORKED) => {
                 (value == "true").then_some(Self::ComparisonWorked)
+            }
+            (Scope::Kafka, INTACT) => holds::parse_brokers(value).map(Self::IntactCredentials),
+            (Scope::Kafka, _) if name.starts_with(removal_offsets::PREFIX) => {
+                let parsed = removal_offsets::parse(name, value);
+                parsed.map(|(broker, end)| Self::RemovalOffset(broker, end))
             }
             (Scope::Kafka, _) => {
                 let parsed = ceilings::parse_name(name).zip(Ceiling::parse(value));

@@ -25,7 +25,14 @@ impl Service {
         responder.authorize(&self.access(&self.kafka.view(), client))?;
         let offset = request.current_metadata_offset;
         let read = self.kafka.applied().log.index_at(offset);
-        let (command, heartbeat) = heartbeat::plan(request, &self.kafka.view().image, read)?;
+        let view = self.kafka.view();
+        let (command, mut heartbeat) = heartbeat::plan(request, &view.image, read)?;
+        let end = u64::try_from(offset).ok().map(|last| last + 1);
+        heartbeat.want_fence |= end.is_some_and(|end| {
+            let positions = self.kafka.positions();
+            positions.must_fence(&view.image, heartbeat.broker_id, end)
+        });
+        drop(view);
         presence.identify(heartbeat.broker_id);
         if let Some(command) = command {
             // The session must not expire while the command waits for the log.
@@ -40,12 +47,10 @@ impl Service {
         }
         let outcome = self.renew(heartbeat).await?;
         presence.record_heartbeat();
-        if let Ok(last) = u64::try_from(offset)
+        if let Some(end) = end
             && !outcome.should_shut_down
         {
-            self.kafka
-                .positions()
-                .record_applied(outcome.broker, last + 1);
+            self.kafka.positions().record_applied(outcome.broker, end);
         }
         if self.kafka.fences_crashed_brokers && !outcome.fenced && !outcome.should_shut_down {
             let (broker_id, epoch) = (outcome.broker, outcome.epoch);

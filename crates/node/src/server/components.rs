@@ -111,7 +111,9 @@ impl Components {
         let controller = Controller::new(config, handle.clone(), driver.clone(), tokens);
         let listener = config.kafka.as_ref().map(|config| {
             let metrics = running.metrics.kafka.clone();
-            Arc::new(Kafka::new(&member.view, config, metrics, &controller))
+            let kafka = Kafka::new(&member.view, config, metrics, &controller);
+            kafka.load_records(&data_dir);
+            Arc::new(kafka)
         });
         let mut components = Self {
             handle,
@@ -176,7 +178,9 @@ impl Components {
         };
         let applier =
             threads::spawn_applier(threads, member.applier, member.commit_hint.clone(), ports)?;
+        let (kafka, dir) = (self.kafka.clone(), self.data_dir.clone());
         let work = SnapshotWork {
+            before_write: Box::new(move || kafka.iter().for_each(|kafka| kafka.save_records(&dir))),
             store: Arc::clone(&self.snapshots),
             identity: self.data_dir.identity().clone(),
             driver: driver.clone(),

@@ -149,10 +149,12 @@ fn open_files_for_rest(components: &Components) -> u64 {
 fn describe_listener(kafka: &Arc<Kafka>) -> dmq_rest::KafkaListener {
     let for_progress = Arc::clone(kafka);
     let for_certificates = Arc::clone(kafka);
+    let for_stale_brokers = Arc::clone(kafka);
     dmq_rest::KafkaListener {
         policy: kafka.policy().clone(),
         broker_progress: Arc::new(move || for_progress.broker_progress()),
         certificates: Arc::new(move || for_certificates.certificates()),
+        stale_brokers: Arc::new(move || for_stale_brokers.stale_brokers()),
     }
 }
 

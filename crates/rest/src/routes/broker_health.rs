@@ -80,6 +80,7 @@ pub(super) fn assess(
         counts: counts.unwrap_or_else(|| image.count_states(image.partitions())),
         connection: connection(&app.brokers, image, untested),
         certificates: certificates.unwrap_or_default(),
+        stale_brokers: listener.map_or_default(|listener| (listener.stale_brokers)()),
         token_keys: (app.health.has_token_key()).then_some(token_keys),
         shortfalls: copies.shortfalls(image),
         sizes: copies.sizes,

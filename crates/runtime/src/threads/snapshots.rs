@@ -21,6 +21,8 @@ pub struct SnapshotWork<D: Disk> {
     pub store: Arc<SnapshotStore<D>>,
     /// The identity recorded in each snapshot.
     pub identity: Identity,
+    /// Saves what a restart could not derive from the snapshot and the entries after it.
+    pub before_write: Box<dyn Fn() + Send>,
     /// Receives the result of each write.
     pub driver: Sender<DriverInput>,
     pub metrics: Arc<Metrics>,
@@ -44,6 +46,7 @@ fn run<D: Disk>(work: &SnapshotWork<D>, inbox: &Receiver<HeldImage>) {
     while inbox.drain_until(&mut batch, None) {
         for image in batch.drain(..) {
             let last = image.last;
+            (work.before_write)();
             let started = Instant::now();
             let written = write_snapshot(&work.store, &work.identity, &image);
             work.metrics

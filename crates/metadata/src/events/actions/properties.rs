@@ -149,6 +149,8 @@ impl<'a> Collector<'a> {
             | KafkaValue::ComparisonWorked
             | KafkaValue::Ceiling(..)
             | KafkaValue::UncleanElections(_)
+            | KafkaValue::RemovalOffset(..)
+            | KafkaValue::IntactCredentials(_)
             | KafkaValue::Served(_) => return,
         };
         self.add_in(&row.scope, kind, text);
