@@ -1121,8 +1121,8 @@ spec:
                   rule: "!('server.page' in self) || self['server.page'] in ['true', 'false']"
                 - message: kafka.acknowledge-authorizer-off must be true or false
                   rule: "!('kafka.acknowledge-authorizer-off' in self) || self['kafka.acknowledge-authorizer-off'] in ['true', 'false']"
-                - message: kafka.quarantine must be off or report or act
-                  rule: "!('kafka.quarantine' in self) || self['kafka.quarantine'] in ['off', 'report', 'act']"
+                - message: kafka.quarantine must be off or report or safe or act
+                  rule: "!('kafka.quarantine' in self) || self['kafka.quarantine'] in ['off', 'report', 'safe', 'act']"
                 - message: log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug
                   rule: "!('log.level' in self) || self['log.level'].matches('^([a-z0-9_:]+=)?(off|error|warn|info|debug|trace)(,([a-z0-9_:]+=)?(off|error|warn|info|debug|trace))*$')"
                 - message: kafka.broker-thread-pools must be a list such as num.io.threads=32,num.replica.fetchers=4

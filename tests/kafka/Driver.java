@@ -37,6 +37,7 @@ public class Driver {
     static Load load;
     static final Map<String, Load> loads = new HashMap<>();
     static Writers writers = new Writers();
+    static LeaderAcks leaderAcks;
 
     public static void main(String[] arguments) throws IOException {
         // Keeps log lines out of the captured output of tools.
@@ -106,6 +107,9 @@ public class Driver {
             case "load-stall" -> { return load.takeStall(); }
             case "load-verify" -> { return load.verify(); }
             case "load-finish" -> { return load.finish(); }
+            case "leader-acks-start" ->
+                leaderAcks = new LeaderAcks(words[1], Integer.parseInt(words[2]));
+            case "leader-acks-finish" -> { return leaderAcks.finish(); }
             case "writers-start" ->
                 writers.start(words[1], Integer.parseInt(words[2]), Integer.parseInt(words[3]));
             case "writers-counts" -> { return JSON.writeValueAsString(writers.acknowledged); }
@@ -737,6 +741,62 @@ public class Driver {
         void stop() {
             threads.shutdownNow();
             producer.close(Duration.ZERO);
+        }
+    }
+
+    /** A busy `acks=1` producer. An idempotent one shares the first half of its partitions. */
+    static class LeaderAcks {
+        final String topic;
+        final Set<String> acknowledged = ConcurrentHashMap.newKeySet();
+        final List<Future<?>> workers;
+        volatile boolean running = true;
+
+        LeaderAcks(String topic, int perSecond) throws Exception {
+            this.topic = topic;
+            int partitions;
+            try (var consumer = Clients.assigned(topic, "read_uncommitted")) {
+                partitions = consumer.assignment().size();
+            }
+            ExecutorService threads = Executors.newCachedThreadPool();
+            workers = List.of(
+                threads.submit(() -> produce("1", partitions, perSecond)),
+                threads.submit(() -> produce("all", partitions / 2, 30)));
+        }
+
+        Void produce(String acks, int partitions, int perSecond) throws InterruptedException {
+            try (var producer = new KafkaProducer<String, String>(client("acks", acks))) {
+                long start = System.nanoTime(), number = 0;
+                while (running) {
+                    long due = (System.nanoTime() - start) * perSecond / 1_000_000_000;
+                    for (; number < due; number++) {
+                        String value = acks + ":" + number;
+                        int partition = (int) (number % partitions);
+                        var record = new ProducerRecord<String, String>(topic, partition, null, value);
+                        producer.send(record, (written, error) -> {
+                            if (error == null) acknowledged.add(value);
+                        });
+                    }
+                    Thread.sleep(20);
+                }
+            }
+            return null;
+        }
+
+        /** Stops the producers, and returns the number of acknowledged records if all are stored. */
+        String finish() throws Exception {
+            running = false;
+            for (Future<?> worker : workers) worker.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+            // Consumers see a record only once it is replicated, so each partition needs a last write.
+            try (var producer = new KafkaProducer<String, String>(client("acks", "all"))) {
+                for (var partition : producer.partitionsFor(topic)) {
+                    producer.send(new ProducerRecord<>(topic, partition.partition(), null, "end")).get();
+                }
+            }
+            Set<String> lost = new HashSet<>(acknowledged);
+            Clients.read(topic, "read_uncommitted").forEach(record -> lost.remove(record.value()));
+            check(acknowledged.contains("1:0"), "the first record was never acknowledged");
+            check(lost.isEmpty(), lost.size() + " of " + acknowledged.size() + " records were lost");
+            return String.valueOf(acknowledged.size());
         }
     }
 

@@ -3,6 +3,7 @@
 #![allow(clippy::print_stdout, reason = "test output reports each step")]
 
 mod history;
+mod safe;
 mod stress;
 mod transactions;
 
@@ -23,6 +24,7 @@ use crate::sized_moves::{dmqctl, expect};
 /// What the controller logs for each finding, and for each automatic decision.
 const FINDING: &str = "a Kafka broker looks sick";
 const DECISION: &str = "changed a broker's quarantine";
+const TRANSFER: &str = "compared the logs of a quarantined leader";
 const SHUTDOWN: &str = "started the controlled shutdown";
 
 /// The detector needs this long to trust a new controller or broker, and to find the traffic.
@@ -55,7 +57,7 @@ async fn broker_with_a_hung_disk_is_quarantined_and_released() -> anyhow::Result
         Ok(())
     };
     let name = "broker_with_a_hung_disk_is_quarantined_and_released";
-    Box::pin(run(name, QuorumOptions::default(), steps)).await
+    Box::pin(run(name, acting(), steps)).await
 }
 
 #[tokio::test]
@@ -104,7 +106,7 @@ async fn second_failure_ends_the_quarantine() -> anyhow::Result<()> {
         await_release(cluster, 1).await
     };
     let name = "second_failure_ends_the_quarantine";
-    Box::pin(run(name, QuorumOptions::default(), steps)).await
+    Box::pin(run(name, acting(), steps)).await
 }
 
 #[tokio::test]
@@ -147,7 +149,7 @@ async fn controlled_shutdown_waits_for_a_recovered_broker() -> anyhow::Result<()
         Box::pin(restore(cluster)).await
     };
     let name = "controlled_shutdown_waits_for_a_recovered_broker";
-    Box::pin(run(name, QuorumOptions::default(), steps)).await
+    Box::pin(run(name, acting(), steps)).await
 }
 
 #[tokio::test]
@@ -225,12 +227,7 @@ async fn repeated_hangs_back_off() -> anyhow::Result<()> {
         }
         dmqctl(cluster, 0, "brokers release 2").await.map(drop)
     };
-    Box::pin(run(
-        "repeated_hangs_back_off",
-        QuorumOptions::default(),
-        steps,
-    ))
-    .await
+    Box::pin(run("repeated_hangs_back_off", acting(), steps)).await
 }
 
 #[tokio::test]
@@ -284,8 +281,13 @@ async fn broker_that_kraft_would_keep_is_only_reported() -> anyhow::Result<()> {
     Box::pin(run(name, QuorumOptions::default(), steps)).await
 }
 
+/// Only this mode replaces a leader whose disk hangs, or whose log the controller cannot read.
+fn acting() -> QuorumOptions {
+    QuorumOptions::default().with("kafka.quarantine", "act")
+}
+
 fn without_connection() -> QuorumOptions {
-    QuorumOptions::default().with("kafka.brokers.connect", "false")
+    acting().with("kafka.brokers.connect", "false")
 }
 
 /// Runs the steps of the test `name` on the mixed cluster, and then reads every record back.
@@ -513,7 +515,14 @@ fn verdicts(cluster: &mut Cluster) -> String {
     for node in cluster.quorum.nodes() {
         let (log, marks) = (
             node.log(),
-            [FINDING, DECISION, SHUTDOWN, "SESSION_TIMEOUT", "CRASHED"],
+            [
+                FINDING,
+                DECISION,
+                TRANSFER,
+                SHUTDOWN,
+                "SESSION_TIMEOUT",
+                "CRASHED",
+            ],
         );
         let found = log
             .lines()

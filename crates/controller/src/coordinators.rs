@@ -33,7 +33,7 @@ impl CoordinatorTransfer {
             self.awaited = awaited;
             return None;
         }
-        let transfer = quarantine::assess(image, id);
+        let transfer = quarantine::assess_repeated(image, id);
         let broker = image.broker(id)?;
         (transfer.leaders_moved > 0 && transfer.can_be_spared())
             .then(|| SetQuarantine::automatic(broker, Some(Stage::Quarantined), "", stored.strikes))

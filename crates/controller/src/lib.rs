@@ -18,6 +18,7 @@ pub mod incarnation;
 pub mod jobs;
 pub mod removals;
 pub mod stalls;
+pub mod transfers;
 
 use std::time::Duration;
 

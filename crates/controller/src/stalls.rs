@@ -33,8 +33,24 @@ const ISR_LAG_MAX: Duration = Duration::from_secs(30);
 pub enum Mode {
     Off,
     Report,
+    /// Quarantines a broker, but replaces it as a leader only where no acknowledged record is lost.
     #[default]
+    Safe,
+    /// Replaces it as a leader wherever another replica has all committed records.
     Act,
+}
+
+impl Mode {
+    fn quarantines(self) -> bool {
+        matches!(self, Self::Safe | Self::Act)
+    }
+
+    fn required_level(self) -> FeatureLevel {
+        match self {
+            Self::Safe => FeatureLevel::KEPT_LEADERS,
+            Self::Off | Self::Report | Self::Act => FeatureLevel::QUARANTINES,
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -287,10 +303,10 @@ impl StallDetector {
         } else if seen.age(finding.since) < ISR_LAG_MAX && self.probation.is_throttled(seen, broker)
         {
             Some(Obstacle::Throttled)
-        } else if image.feature_level() < FeatureLevel::QUARANTINES {
-            Some(Obstacle::FeatureLevel)
+        } else if image.feature_level() < seen.mode.required_level() {
+            Some(Obstacle::FeatureLevel(seen.mode.required_level()))
         } else {
-            (seen.mode != Mode::Act).then_some(Obstacle::ReportOnly)
+            (!seen.mode.quarantines()).then_some(Obstacle::ReportOnly)
         }
     }
 
@@ -312,7 +328,10 @@ impl StallDetector {
         relief.or_else(|| {
             let culprit = findings.iter().find(|it| it.obstacle.is_none())?;
             let broker = seen.image.broker(culprit.broker)?;
-            Some(self.probation.quarantine(broker, &culprit.symptom))
+            Some(
+                self.probation
+                    .quarantine(seen.mode, broker, &culprit.symptom),
+            )
         })
     }
 }

@@ -293,9 +293,9 @@
   bad: [{config: {kafka.acknowledge-authorizer-off: "yes"}}]
   good: [{config: {kafka.acknowledge-authorizer-off: "true"}}]
 - at: spec.config
-  says: "kafka.quarantine must be off or report or act"
+  says: "kafka.quarantine must be off or report or safe or act"
   bad: [{config: {kafka.quarantine: "true"}}]
-  good: [{config: {kafka.quarantine: "off"}}, {config: {kafka.quarantine: report}}]
+  good: [{config: {kafka.quarantine: "off"}}, {config: {kafka.quarantine: report}}, {config: {kafka.quarantine: safe}}]
 - at: spec.config
   says: "log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug"
   bad: [{config: {log.level: loud}}, {config: {log.level: "info,"}}, {config: {log.level: INFO}}]

@@ -8,11 +8,12 @@ use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_api::rest::quarantine::{BrokerQuarantine, QuarantineStage};
 use dmq_controller::stalls::{Finding, Obstacle, Symptom};
 use dmq_metadata::quarantine::{self, Origin, Quarantine, Stage};
-use dmq_metadata::{BrokerId, Image};
+use dmq_metadata::{BrokerId, FeatureLevel, Image, PartitionKey, kept_leaders};
 
 use crate::wording::Wording;
 
 const INSPECT: &str = "check its disks, network and GC pauses";
+const NAMED_PARTITIONS_MAX: usize = 10;
 
 /// Adds the quarantines and the detector's findings, ahead of the problems that they cause.
 pub(crate) fn assess(health: &mut BrokerHealth, image: &Image, findings: &[Finding]) {
@@ -90,6 +91,17 @@ fn of_quarantine(image: &Image, id: BrokerId, stored: &Quarantine) -> BrokerProb
     if kept > 0 {
         found = found.with_detail(&format!("partitions that still depend on it: {kept}"));
     }
+    if let Some(names) = kept_leader_names(image, id, &impact.kept) {
+        let alternative = if is_coordinator {
+            String::new()
+        } else {
+            format!(" or run `brokers quarantine {id}`")
+        };
+        found = found.with_detail(&format!(
+            "it still leads {names}, because it may have acknowledged records that no other \
+             replica has; to move them at the cost of those records, kill it{alternative}"
+        ));
+    }
     if is_coordinator {
         found = found.with_detail(
             "it stays a transaction coordinator while it cannot apply metadata, so kill it if you \
@@ -103,6 +115,23 @@ fn of_quarantine(image: &Image, id: BrokerId, stored: &Quarantine) -> BrokerProb
     }
     // Only the detector's evidence shows that the broker fails to serve what it keeps.
     found.critical(blocked > 0 || (kept > 0 && stored.origin == Origin::Automatic))
+}
+
+/// Names the partitions that would have another leader if the quarantine were not a safe one.
+fn kept_leader_names(image: &Image, broker: BrokerId, kept: &[PartitionKey]) -> Option<String> {
+    let mut names = kept.iter().filter_map(|&(topic, id)| {
+        let successors = kept_leaders::successors(image, image.partition(topic, id)?, broker);
+        let topic = image
+            .topic_by_id(topic)
+            .filter(|_| !successors.is_empty())?;
+        Some(format!("{}:{id}", topic.name))
+    });
+    let first: Vec<String> = names.by_ref().take(NAMED_PARTITIONS_MAX).collect();
+    let listed = first.join(", ");
+    match names.count() {
+        0 => (!first.is_empty()).then_some(listed),
+        more => Some(format!("{listed} and {more} more")),
+    }
 }
 
 fn of_suspect(finding: &Finding) -> BrokerProblem {
@@ -121,7 +150,12 @@ fn of_suspect(finding: &Finding) -> BrokerProblem {
             "brokers list".to_owned(),
         ),
         Some(Obstacle::Frozen) => ("end the hold first", "kafka status".to_owned()),
-        Some(Obstacle::FeatureLevel) => ("repair or stop it", details),
+        Some(Obstacle::FeatureLevel(FeatureLevel::QUARANTINES)) => ("repair or stop it", details),
+        Some(Obstacle::FeatureLevel(_)) => (
+            "it keeps all its partitions, so repair it, finish the upgrade, or preview a manual \
+             quarantine",
+            preview(id),
+        ),
         Some(Obstacle::Throttled) => (
             "remove the throttles that no move needs, or preview a manual quarantine",
             preview(id),

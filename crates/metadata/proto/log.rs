@@ -30,7 +30,7 @@ pub struct Envelope {
     pub evidence: ::prost::alloc::vec::Vec<Evidence>,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 62, 63, 64"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 62, 63, 64, 75"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -132,6 +132,8 @@ pub mod envelope {
         SetTokenExpiry(super::SetTokenExpiry),
         #[prost(message, tag = "64")]
         RemoveExpiredTokens(super::RemoveExpiredTokens),
+        #[prost(message, tag = "75")]
+        TransferLeaders(super::TransferLeaders),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1105,6 +1107,8 @@ pub struct Quarantine {
     pub strikes: u32,
     #[prost(bool, tag = "6")]
     pub keeps_partitions: bool,
+    #[prost(bool, tag = "7")]
+    pub keeps_leaders: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetQuarantine {
@@ -1118,6 +1122,26 @@ pub struct SetQuarantine {
     pub strikes: u32,
     #[prost(message, optional, tag = "5")]
     pub automatic: ::core::option::Option<QuarantineCondition>,
+    #[prost(bool, tag = "6")]
+    pub keeps_leaders: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TransferLeaders {
+    #[prost(uint32, tag = "1")]
+    pub broker_id: u32,
+    #[prost(message, repeated, tag = "2")]
+    pub transfers: ::prost::alloc::vec::Vec<Transfer>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Transfer {
+    #[prost(bytes = "vec", tag = "1")]
+    pub topic_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint32, tag = "2")]
+    pub partition_id: u32,
+    #[prost(uint32, tag = "3")]
+    pub leader_epoch: u32,
+    #[prost(uint32, optional, tag = "4")]
+    pub leader: ::core::option::Option<u32>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct QuarantineCondition {

@@ -3,6 +3,7 @@
 use crate::command::{Election, Operation, UpdateLeader};
 use crate::ids::FeatureLevel;
 use crate::image::Image;
+use crate::kept_leaders;
 use crate::longest_log::{self, LogChoice};
 use crate::partition::Partition;
 use crate::scope::Scope;
@@ -18,7 +19,8 @@ pub fn interval_seconds(image: &Image) -> Option<u64> {
     seconds.filter(|_| setting("auto.leader.rebalance.enable") == Some("true"))
 }
 
-/// Returns the preferred leader elections that would currently succeed, except of demoted brokers.
+/// Returns the preferred leader elections that would currently succeed, except of demoted brokers,
+/// and in the partitions that a safe quarantine has left to their leader.
 pub fn elections(image: &Image) -> impl Iterator<Item = Operation> {
     let mut excluded = image.demoted_brokers();
     excluded.extend(image.quarantines().map(|(id, _)| id));
@@ -26,6 +28,10 @@ pub fn elections(image: &Image) -> impl Iterator<Item = Operation> {
     let imbalanced = imbalanced.take(image.counts().preferred_leader_imbalance);
     imbalanced
         .filter(|row| can_elect_preferred(row))
+        .filter(|row| {
+            let leader = kept_leaders::leader_of(image, row);
+            leader.is_none_or(|id| !kept_leaders::is_kept(image, row, id))
+        })
         .filter(move |row| {
             row.preferred_leader()
                 .is_some_and(|id| !excluded.contains(&id))

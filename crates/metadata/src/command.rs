@@ -42,6 +42,7 @@ mod set_quarantine;
 mod table;
 mod tokens;
 mod transaction;
+mod transfer_leaders;
 mod unregister_broker;
 mod update_leader;
 mod update_partition;
@@ -85,6 +86,7 @@ pub use self::set_log_comparison::SetLogComparison;
 pub use self::set_quarantine::{QuarantineCondition, SetQuarantine};
 pub use self::tokens::{RemoveExpiredTokens, SetTokenExpiry};
 pub use self::transaction::{Comparison, Relation, Subject, Transaction};
+pub use self::transfer_leaders::{Transfer, TransferLeaders};
 pub use self::unregister_broker::UnregisterBroker;
 pub use self::update_leader::{Election, UpdateLeader};
 pub use self::update_partition::{IsrMember, UpdatePartition};
@@ -193,6 +195,8 @@ table::commands! { context:
     SET_TOKEN_EXPIRY since 10: SetTokenExpiry(set: SetTokenExpiry) => Ok(set.decide(context));
     /// Removes delegation tokens that have expired.
     REMOVE_EXPIRED_TOKENS since 10: RemoveExpiredTokens(remove: RemoveExpiredTokens) => Ok(remove.decide(context));
+    /// Pauses the partitions that a safe quarantine has left to a broker, or ends their pauses.
+    TRANSFER_LEADERS since 11: TransferLeaders(transfer: TransferLeaders) => Ok(transfer.decide(context));
 }
 
 impl Command {

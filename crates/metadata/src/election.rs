@@ -5,7 +5,9 @@ use std::sync::Arc;
 use crate::ids::{BrokerId, DirectoryId};
 use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
-use crate::{departures, directories, eligibility, longest_log, quarantine, reassignment};
+use crate::{
+    departures, directories, eligibility, kept_leaders, longest_log, quarantine, reassignment,
+};
 
 /// The partition state that elections and ISR changes modify.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,11 +85,14 @@ pub(crate) fn with_leader_and_isr(image: &Image, old: &Partition, new: LeaderAnd
 /// Finalises `row` as the next version of `old`, or returns `None` if nothing changes. Every
 /// partition change goes through this function, so a reassignment that needs no confirmation
 /// completes in the same entry that makes it ready, and a quarantined broker leaves the ISR as
-/// soon as another member can lead.
+/// soon as another member can lead. Any change also ends a [pause](kept_leaders).
 pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Option<Arc<Partition>> {
     let mut row = reassignment::completed(image, &row).unwrap_or(row);
     let must_leave = |id: &BrokerId| quarantine::applies(image, &row, *id);
-    if row.leader.is_some() && row.isr.iter().any(must_leave) {
+    let is_still_paused = row.leader.is_none()
+        && !row.isr.is_empty()
+        && kept_leaders::paused_leader(image, old).is_some();
+    if is_still_paused || (row.leader.is_some() && row.isr.iter().any(must_leave)) {
         let new = elect(image, &row, |id| row.is_in_sync(id));
         row = with_leader_and_isr(image, &row, new);
         row = reassignment::completed(image, &row).unwrap_or(row);
@@ -110,8 +115,8 @@ pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Optio
 /// except in an offline log directory, or in quarantine while another can be elected cleanly. The
 /// first matching rule wins:
 ///
-/// 1. An active leader keeps its role; otherwise the first active ISR member is elected. Inactive
-///    members leave the ISR.
+/// 1. An active leader keeps its role, even if it is paused; otherwise the first active ISR member
+///    is elected. Inactive members leave the ISR.
 /// 2. The first active eligible replica is elected and becomes the only ISR member.
 /// 3. If no replica is known to hold every committed record, the last known leader is elected
 ///    uncleanly.
@@ -143,7 +148,7 @@ pub(crate) fn elect(
         image.first_choice(replicas.filter(|broker| may_lead(*broker) && is_active(*broker)))
     };
     let in_sync = |broker| partition.is_in_sync(broker);
-    let current = partition.leader.filter(|leader| is_active(*leader));
+    let current = kept_leaders::leader_of(image, partition).filter(|leader| is_active(*leader));
     if let Some(leader) = current.or_else(|| first_active(&in_sync)) {
         let members = partition.isr.iter().copied();
         return LeaderAndIsr {

@@ -141,6 +141,8 @@ impl FeatureLevel {
     pub const INHERITED_RETENTION: Self = Self(8);
     /// The level at which an automatic quarantine moves transaction coordinators in a second step.
     pub const KEPT_COORDINATORS: Self = Self(10);
+    /// The level at which an automatic quarantine can leave a broker the partitions that it leads.
+    pub const KEPT_LEADERS: Self = Self(11);
     /// The level that stores the event history.
     pub const EVENTS: Self = Self(9);
     /// The level at which a changed reassignment of an offline partition keeps every replica.

@@ -12,6 +12,7 @@
 //! - `wire`, `encoding`, `hash` and `snapshot`: serialisation and the state hash.
 //! - `liveness` and `balance`: broker sessions and periodic elections on the controller.
 //! - `quarantine`: keeping a sick broker out of its partitions.
+//! - `kept_leaders`: the partitions that a safe quarantine moves only on evidence.
 //! - `longest_log` and `ceilings`: how the controller chooses the leader in an unclean election.
 //! - `min_isr`, `throttle` and `undo`: the configs that change during a copy, and are restored.
 //! - `moves`: the jobs that move replicas.
@@ -50,6 +51,7 @@ mod health;
 mod ids;
 mod image;
 pub mod kafka;
+pub mod kept_leaders;
 pub mod liveness;
 pub mod log_dirs;
 pub mod longest_log;

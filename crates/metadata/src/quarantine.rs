@@ -6,7 +6,7 @@
 //! have one in-sync replica fewer, so they tolerate one failure or restart fewer.
 //!
 //! An automatic quarantine also leaves the broker its [transaction coordinators](keeps_coordinators),
-//! until the controller repeats the request.
+//! until the controller repeats the request. A safe one leaves it [more](crate::kept_leaders).
 
 use std::sync::Arc;
 
@@ -17,6 +17,7 @@ use crate::election::{elect, revise};
 use crate::eligibility::minimum_isr;
 use crate::ids::{BrokerId, FeatureLevel, WallTime};
 use crate::image::Image;
+use crate::kept_leaders;
 use crate::longest_log::candidates;
 use crate::names::TopicName;
 use crate::partition::{Partition, PartitionKey};
@@ -42,9 +43,11 @@ pub struct Quarantine {
     /// How often the broker has failed again, which sets the controller's backoff.
     pub strikes: u32,
     /// Whether the broker has been in the ISR of an online partition while quarantined. Clients and
-    /// followers must then be able to find it, so it cannot appear as fenced. Only a restart or a
-    /// repeated request clears this.
+    /// followers must then be able to find it, so it cannot appear as fenced. Only a restart, a
+    /// repeated request or the transfer of its last partition clears this.
     pub keeps_partitions: bool,
+    /// Whether this is a safe quarantine, or the probation after one. See [`kept_leaders`].
+    pub keeps_leaders: bool,
 }
 
 /// Elections prefer brokers without a stage, and then follow this order.
@@ -64,7 +67,7 @@ pub enum Origin {
 }
 
 wire_struct! {
-    Quarantine = Quarantine { stage, origin, reason, since, strikes, keeps_partitions }
+    Quarantine = Quarantine { stage, origin, reason, since, strikes, keeps_partitions, keeps_leaders }
 }
 wire_choice! { "quarantine stage": Stage { Quarantined = 0, Probation = 1 } }
 wire_choice! { "quarantine origin": Origin { Manual = 0, Automatic = 1 } }
@@ -75,8 +78,8 @@ pub struct Assessment {
     pub leaders_moved: u32,
     /// Includes `leaders_moved`.
     pub isrs_left: u32,
-    /// The broker stays in the ISR, because these are exempt, have no other clean candidate or keep
-    /// their transaction coordinator.
+    /// The broker stays in the ISR, because these are exempt, have no other clean candidate, or keep
+    /// their transaction coordinator or their leader.
     pub kept: Vec<PartitionKey>,
     /// These would fall below their minimum ISR.
     pub below_minimum: Vec<PartitionKey>,
@@ -140,14 +143,31 @@ pub fn assess(image: &Image, broker: BrokerId) -> Assessment {
 
 /// Assesses a broker's current or possible quarantine of the given origin.
 pub fn assess_as(image: &Image, broker: BrokerId, origin: Origin) -> Assessment {
-    let image = assuming_quarantine(image, broker, origin);
+    let keeps_leaders = origin == Origin::Automatic && kept_leaders::keeps_leaders(image, broker);
+    assess_in(
+        &assuming_quarantine(image, broker, origin, keeps_leaders),
+        broker,
+    )
+}
+
+/// Assesses the controller's repeated request, which adds only the transaction coordinators to the
+/// broker's current quarantine.
+pub fn assess_repeated(image: &Image, broker: BrokerId) -> Assessment {
+    let keeps_leaders = kept_leaders::keeps_leaders(image, broker);
+    assess_in(
+        &assuming_quarantine(image, broker, Origin::Manual, keeps_leaders),
+        broker,
+    )
+}
+
+fn assess_in(image: &Image, broker: BrokerId) -> Assessment {
     let mut assessment = Assessment::default();
     for partition in image.partitions_on_any(&[broker]) {
         if partition.leader.is_some() {
-            assessment.add(&image, partition, broker);
+            assessment.add(image, partition, broker);
         } else if image.allows_unclean(partition.topic_id)
-            && !is_offline(&image, partition, broker)
-            && candidates(&image, partition).next().is_none()
+            && !is_offline(image, partition, broker)
+            && candidates(image, partition).next().is_none()
         {
             // The topic puts availability first, and would have a leader without the quarantine.
             assessment.needed.push(partition.key());
@@ -213,6 +233,7 @@ pub(crate) fn applies(image: &Image, partition: &Partition, broker: BrokerId) ->
     image.is_quarantined(broker)
         && !(is_exempt(image, partition) && partition.original().contains(&broker))
         && !keeps_coordinator(image, partition, broker)
+        && !kept_leaders::is_kept(image, partition, broker)
 }
 
 /// Whether an automatic quarantine has left the broker a partition of [`TRANSACTION_STATE`] to lead.
@@ -247,7 +268,12 @@ pub(crate) fn is_barred(image: &Image, partition: &Partition, broker: BrokerId) 
 }
 
 /// Returns a copy of the image in which elections treat the broker as quarantined.
-pub(crate) fn assuming_quarantine(image: &Image, broker: BrokerId, origin: Origin) -> Image {
+pub(crate) fn assuming_quarantine(
+    image: &Image,
+    broker: BrokerId,
+    origin: Origin,
+    keeps_leaders: bool,
+) -> Image {
     let mut copy = image.clone();
     if let Some(old) = image.broker(broker) {
         let mut row = Broker::clone(old);
@@ -258,6 +284,7 @@ pub(crate) fn assuming_quarantine(image: &Image, broker: BrokerId, origin: Origi
             since: WallTime(0),
             strikes: 0,
             keeps_partitions: false,
+            keeps_leaders,
         }));
         copy.put_broker(&Arc::new(row));
     }

@@ -12,6 +12,7 @@ mod moves;
 mod offsets;
 mod rights;
 mod source;
+mod surveys;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};

@@ -20,6 +20,7 @@ mod removals;
 mod stalls;
 mod tenure;
 mod tokens;
+mod transfers;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -128,6 +129,9 @@ impl Controller {
         let session_timeout = config.broker_session_timeout;
         let detect = move |tenure| stalls::run(controller.clone(), tenure, mode, session_timeout);
         tasks.push(clients.spawn(Tenure::each(handle(), detect)));
+        let controller = self.clone();
+        let transfer = move |tenure| transfers::run(controller.clone(), tenure, session_timeout);
+        tasks.push(clients.spawn(Tenure::each(handle(), transfer)));
         tasks.push(tokio::spawn(broker_configs::run(
             handle(),
             listener,

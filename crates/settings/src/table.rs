@@ -176,9 +176,10 @@ settings! {
     KAFKA_FENCE_CRASHED_BROKERS = "kafka.fence-crashed-brokers", OneOf(&["true", "false"]), "true",
         "Fences a Kafka broker as soon as its connections have closed and its port refuses \
          connections; if false, this node never probes a broker for a crash";
-    KAFKA_QUARANTINE = "kafka.quarantine", OneOf(&["off", "report", "act"]), "act",
+    KAFKA_QUARANTINE = "kafka.quarantine", OneOf(&["off", "report", "safe", "act"]), "safe",
         "What the controller does about a Kafka broker that has a session but blocks replication: \
-         off, report, or act (quarantines it); off and report end an automatic quarantine";
+         off, report, safe (quarantines it, but discards no acknowledged record) or act \
+         (also moves leaders whose acks=1 records are then lost); off and report end an automatic quarantine";
     KAFKA_SUPER_USERS = "kafka.super-users", List(';'), "",
         "Principals that ACLs do not restrict, separated by semicolons, such as \
          User:CN=broker;User:alice; turns the authorizer on";

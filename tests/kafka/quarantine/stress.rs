@@ -98,7 +98,7 @@ impl Drop for BusyCpus {
 async fn healthy_broker_is_never_quarantined() -> anyhow::Result<()> {
     let name = "stress::healthy_broker_is_never_quarantined";
     let fault = BrokerFault::Disk(DiskFault::Hung);
-    Box::pin(run(name, QuorumOptions::default(), fault)).await
+    Box::pin(run(name, super::acting(), fault)).await
 }
 
 /// The ISRs are then the only evidence, which shows a cut but not a hung disk.

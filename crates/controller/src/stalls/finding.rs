@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use dmq_metadata::BrokerId;
+use dmq_metadata::{BrokerId, FeatureLevel};
 
 /// A broker that looks sick, and is not quarantined.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +43,8 @@ pub enum Obstacle {
     Frozen,
     CannotSpare,
     Throttled,
-    FeatureLevel,
+    /// Has the level that the quarantine requires.
+    FeatureLevel(FeatureLevel),
     ReportOnly,
 }
 
@@ -91,7 +92,7 @@ impl Obstacle {
             Self::Frozen => "frozen",
             Self::CannotSpare => "cannot_spare",
             Self::Throttled => "throttled",
-            Self::FeatureLevel => "feature_level",
+            Self::FeatureLevel(_) => "feature_level",
             Self::ReportOnly => "report_only",
         }
     }
@@ -112,7 +113,9 @@ impl fmt::Display for Obstacle {
             Self::Frozen => "a held broker has frozen partition leadership",
             Self::CannotSpare => "some partitions cannot spare it",
             Self::Throttled => "a replication throttle could keep it from catching up again",
-            Self::FeatureLevel => "a quarantine requires feature level 8",
+            Self::FeatureLevel(level) => {
+                return write!(f, "an automatic quarantine requires feature level {level}");
+            }
             Self::ReportOnly => "kafka.quarantine is set to report",
         })
     }

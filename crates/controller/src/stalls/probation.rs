@@ -118,15 +118,15 @@ impl Probation {
         it.can_be_spared() && (it.isrs_left > 0 || !is_wanted)
     }
 
-    pub(super) fn quarantine(&self, broker: &Broker, symptom: &Symptom) -> Command {
+    pub(super) fn quarantine(&self, mode: Mode, broker: &Broker, symptom: &Symptom) -> Command {
         let case = self.cases.get(&broker.id);
         let strikes = case.map_or(0, |it| it.strikes.saturating_add(1));
-        SetQuarantine::automatic(
-            broker,
-            Some(Stage::Quarantined),
-            &symptom.to_string(),
-            strikes,
-        )
+        let reason = symptom.to_string();
+        if mode == Mode::Act {
+            SetQuarantine::automatic(broker, Some(Stage::Quarantined), &reason, strikes)
+        } else {
+            SetQuarantine::safe(broker, &reason, strikes)
+        }
     }
 
     /// Returns the command that ends the broker's stage, if it is due. `has_rival` is whether
@@ -141,7 +141,7 @@ impl Probation {
         let Observations { now, timeouts, .. } = *seen;
         let &Quarantine { stage, strikes, .. } = broker.quarantine.as_deref()?;
         let enter = |stage| SetQuarantine::automatic(broker, stage, "", strikes);
-        if seen.mode != Mode::Act {
+        if !seen.mode.quarantines() {
             return Some(enter(None));
         }
         let case = self.cases.entry(broker.id).or_insert(Case {

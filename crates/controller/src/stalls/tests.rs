@@ -170,6 +170,25 @@ fn hung_data_disk_is_found_after_the_isrs_have_shrunk() {
 }
 
 #[test]
+fn safe_quarantine_lasts_although_the_broker_shrinks_the_isrs_that_it_keeps() {
+    let mut cluster = Cluster::new(3, 3);
+    cluster.mode = Mode::Safe;
+    cluster.set(1, &[CutOff]);
+    cluster.expect(1, QUARANTINED, 6);
+    cluster.run(90);
+    assert_eq!(cluster.obstacles(), []);
+    let partitions = cluster.image.partitions();
+    let kept = partitions.filter(|row| row.is_in_sync(BrokerId(1)));
+    let kept: Vec<_> = kept
+        .map(|row| (row.partition_id.0, row.isr.len()))
+        .collect();
+    assert_eq!(kept, [(0, 1)]);
+    cluster.set(1, &[]);
+    cluster.expect(1, Some(Stage::Probation), 20);
+    cluster.expect(1, None, 40);
+}
+
+#[test]
 fn frozen_isrs_are_no_evidence() {
     let mut cluster = Cluster::new(3, 3);
     (cluster.is_connected, cluster.is_frozen) = (false, true);
@@ -342,14 +361,17 @@ fn restarted_broker_that_is_not_in_sync_blocks_nothing() {
 #[test]
 fn finding_names_what_forbids_a_quarantine() {
     use Obstacle::{CannotSpare, Frozen, ReportOnly};
-    for obstacle in [Frozen, CannotSpare, ReportOnly, Obstacle::FeatureLevel] {
-        let is_old = obstacle == Obstacle::FeatureLevel;
+    let too_old = Obstacle::FeatureLevel(FeatureLevel::QUARANTINES);
+    let too_old_to_be_safe = Obstacle::FeatureLevel(FeatureLevel::KEPT_LEADERS);
+    for obstacle in [Frozen, CannotSpare, ReportOnly, too_old, too_old_to_be_safe] {
+        let is_old = obstacle == too_old;
         let mut cluster = Cluster::empty(3, FeatureLevel(if is_old { 7 } else { 8 }));
         cluster.create(3, 3, &[("min.insync.replicas", "2")]);
         match obstacle {
             Frozen => cluster.is_frozen = true,
             CannotSpare => cluster.fence(3),
             ReportOnly => cluster.mode = Mode::Report,
+            _ if obstacle == too_old_to_be_safe => cluster.mode = Mode::Safe,
             _ => {}
         }
         cluster.run(10);

@@ -6,9 +6,9 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug)]
 pub struct Timeouts {
     /// How long a broker may make no progress.
-    pub(super) stall: Duration,
+    pub(crate) stall: Duration,
     /// When a stall gets a wider sample, so that this is complete by the time of the verdict.
-    pub(super) suspicion: Duration,
+    pub(crate) suspicion: Duration,
     /// The longest gap between two events that a healthy process produces on every tick.
     pub(super) gap: Duration,
     /// The longest gap in the metadata log, whose entries also wait for the disks of a majority.

@@ -244,7 +244,7 @@ fn quarantines_are_safe_and_timely_across_failovers_and_second_failures() {
     let (runs, total) = first_seeds(|it| it.sick_brokers && !it.outages);
     let seen = total.faults;
     assert!(seen.quarantines > runs && seen.releases > 0, "{total}");
-    assert!(seen.fenced_early > 0, "{total}");
+    assert!(seen.fenced_early > 0 && seen.safe_moves > 0, "{total}");
 }
 
 #[test]

@@ -49,6 +49,7 @@ impl Command {
             | Self::UpdateLeader(_)
             | Self::AlterReassignment(_)
             | Self::DropReplicas(_)
+            | Self::TransferLeaders(_)
             | Self::RegisterBroker(_)
             | Self::UnregisterBroker(_)
             | Self::FenceBroker(_)

@@ -9,8 +9,11 @@ use super::decision::{Context, Decision, count};
 use super::groups::move_to_active;
 use crate::broker::Broker;
 use crate::changes::Change;
-use crate::ids::{BrokerEpoch, BrokerId};
+use crate::election::{LeaderAndIsr, elect, revise};
+use crate::ids::{BrokerEpoch, BrokerId, FeatureLevel};
 use crate::image::Image;
+use crate::kept_leaders;
+use crate::partition::Partition;
 use crate::quarantine::{self, Origin, Quarantine, REASON_BYTES_MAX, Stage};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::{Reply, SessionsChanged};
@@ -27,6 +30,8 @@ pub struct SetQuarantine {
     pub strikes: u32,
     /// `None` if an administrator sent the request.
     pub automatic: Option<QuarantineCondition>,
+    /// Makes a new automatic quarantine a [safe](kept_leaders) one. Its later stages inherit that.
+    pub keeps_leaders: bool,
 }
 
 /// The state of the broker on which the controller based its decision.
@@ -37,6 +42,14 @@ pub struct QuarantineCondition {
 }
 
 impl Body for SetQuarantine {
+    fn since(&self) -> FeatureLevel {
+        if self.keeps_leaders {
+            FeatureLevel::KEPT_LEADERS
+        } else {
+            FeatureLevel::ZERO
+        }
+    }
+
     fn check(&self) -> Result<(), Rejection> {
         let code = RejectionCode::InvalidRequest;
         if self.reason.len() > REASON_BYTES_MAX || self.reason.contains(char::is_control) {
@@ -62,6 +75,7 @@ impl Body for SetQuarantine {
                 epoch: BrokerEpoch(3),
                 stage: Some(Stage::Probation),
             }),
+            keeps_leaders: false,
         };
         let reply = Reply::SessionsChanged(SessionsChanged {
             brokers_changed: 1,
@@ -90,16 +104,28 @@ impl SetQuarantine {
 
     /// Returns the controller's request, which is rejected if `broker` is out of date by then.
     pub fn automatic(broker: &Broker, stage: Option<Stage>, reason: &str, strikes: u32) -> Command {
+        Command::SetQuarantine(Self::conditional(broker, stage, reason, strikes))
+    }
+
+    /// Like [`Self::automatic`], for the start of a [safe](kept_leaders) quarantine.
+    pub fn safe(broker: &Broker, reason: &str, strikes: u32) -> Command {
+        Command::SetQuarantine(Self {
+            keeps_leaders: true,
+            ..Self::conditional(broker, Some(Stage::Quarantined), reason, strikes)
+        })
+    }
+
+    fn conditional(broker: &Broker, stage: Option<Stage>, reason: &str, strikes: u32) -> Self {
         let reason = &reason[..reason.floor_char_boundary(REASON_BYTES_MAX)];
         let reason = reason.replace(char::is_control, " ");
-        Command::SetQuarantine(Self {
+        Self {
             strikes,
             automatic: Some(QuarantineCondition {
                 epoch: broker.epoch,
                 stage: broker.stage(),
             }),
             ..Self::new(broker.id, stage, &reason)
-        })
+        }
     }
 
     fn new(broker_id: BrokerId, stage: Option<Stage>, reason: &str) -> Self {
@@ -109,6 +135,7 @@ impl SetQuarantine {
             reason: reason.to_owned(),
             strikes: 0,
             automatic: None,
+            keeps_leaders: false,
         }
     }
 
@@ -119,6 +146,7 @@ impl SetQuarantine {
             self.check_automatic(context, condition)?;
         }
         let (mut changes, mut keeps_partitions) = (Vec::new(), false);
+        let keeps_leaders = self.keeps_leaders_of(old);
         if self.stage == Some(Stage::Quarantined) {
             // The controller repeats its request to move the transaction coordinators too.
             let origin = if self.automatic.is_some() && !old.is_quarantined() {
@@ -126,20 +154,33 @@ impl SetQuarantine {
             } else {
                 Origin::Manual
             };
-            let assumed = quarantine::assuming_quarantine(image, id, origin);
+            let assumed = quarantine::assuming_quarantine(image, id, origin, keeps_leaders);
             for partition in image.partitions_on_any(&[id]) {
-                let revised = quarantine::evict(&assumed, partition, id);
+                let revised = if kept_leaders::paused_leader(image, partition) != Some(id) {
+                    quarantine::evict(&assumed, partition, id)
+                } else if keeps_leaders {
+                    keeps_partitions = true;
+                    None
+                } else {
+                    let new = elect(&assumed, partition, |replica| image.is_running(replica));
+                    revise(&assumed, partition, new)
+                };
                 let row: &Arc<_> = revised.as_ref().unwrap_or(partition);
                 keeps_partitions |= quarantine::serves(row, id);
                 changes.extend(revised.map(Change::PutPartition));
             }
         }
         let row = Arc::new(Broker {
-            quarantine: self.quarantine(context, keeps_partitions).map(Box::new),
+            quarantine: self
+                .quarantine(context, keeps_partitions, keeps_leaders)
+                .map(Box::new),
             ..Broker::clone(old)
         });
         let mut after = image.clone();
         after.put_broker(&row);
+        if !row.is_quarantined() {
+            changes.extend(resume_paused(image, &after, id)?);
+        }
         // A release is accepted during a hold, but must not move leadership then.
         if row.is_active() && !old.is_active() && image.active_holds().next().is_none() {
             changes.extend(take_over(&after, id));
@@ -159,7 +200,23 @@ impl SetQuarantine {
         Ok(Decision::new(reply, changes))
     }
 
-    fn quarantine(&self, context: &Context<'_>, keeps_partitions: bool) -> Option<Quarantine> {
+    fn keeps_leaders_of(&self, old: &Broker) -> bool {
+        let is_start = self.stage == Some(Stage::Quarantined) && !old.is_quarantined();
+        let inherited = (old.quarantine.as_ref()).is_some_and(|stored| stored.keeps_leaders);
+        self.automatic.is_some()
+            && if is_start {
+                self.keeps_leaders
+            } else {
+                inherited
+            }
+    }
+
+    fn quarantine(
+        &self,
+        context: &Context<'_>,
+        keeps_partitions: bool,
+        keeps_leaders: bool,
+    ) -> Option<Quarantine> {
         let (stage, old) = (self.stage?, context.image.quarantine(self.broker_id));
         let same_reason = old.filter(|_| self.reason.is_empty());
         let same_stage = old.filter(|old| old.stage == stage);
@@ -170,6 +227,7 @@ impl SetQuarantine {
             since: same_stage.map_or(context.wall_clock, |old| old.since),
             strikes: self.strikes,
             keeps_partitions,
+            keeps_leaders,
         })
     }
 
@@ -184,6 +242,11 @@ impl SetQuarantine {
         let origin = |id: BrokerId| image.quarantine(id).map(|it| it.origin);
         let mut quarantined = image.quarantined_brokers().filter(|other| other.id != id);
         let is_complete = broker.is_quarantined() && !quarantine::keeps_coordinators(image, id);
+        let assess = if broker.is_quarantined() {
+            quarantine::assess_repeated
+        } else {
+            quarantine::assess
+        };
         let rule = if origin(id) == Some(Origin::Manual) {
             "an administrator has quarantined the broker"
         } else if broker.stage() != condition.stage {
@@ -194,7 +257,7 @@ impl SetQuarantine {
             "the broker is fenced or shutting down"
         } else if quarantined.any(|other| origin(other.id) == Some(Origin::Automatic)) {
             "the controller has already quarantined another broker"
-        } else if quarantine::assess(image, id).can_be_spared() {
+        } else if assess(image, id).can_be_spared() {
             return Ok(());
         } else {
             "a partition needs the broker to reach its minimum ISR"
@@ -208,6 +271,28 @@ impl SetQuarantine {
     }
 }
 
+/// Returns the paused partitions to a broker whose quarantine has ended in `after`.
+fn resume_paused(
+    before: &Image,
+    after: &Image,
+    broker: BrokerId,
+) -> Result<Vec<Change>, Rejection> {
+    let paused = kept_leaders::paused(before, broker);
+    if !paused.is_empty() && before.active_holds().next().is_some() {
+        let rule = "the broker has paused partitions, which cannot resume until the hold ends";
+        let code = RejectionCode::InvalidRequest;
+        return Err(Rejection::new(code, "brokerId", broker, rule));
+    }
+    let resume = |old: &Arc<Partition>| {
+        let new = LeaderAndIsr {
+            leader: Some(broker),
+            ..LeaderAndIsr::of(old)
+        };
+        revise(after, old, new).map(Change::PutPartition)
+    };
+    Ok(paused.into_iter().filter_map(resume).collect())
+}
+
 /// Lets a released broker replace the quarantined leaders that had no other clean candidate.
 fn take_over(image: &Image, broker: BrokerId) -> impl Iterator<Item = Change> {
     let partitions = image.partitions_on_any(&[broker]).into_iter();
@@ -217,5 +302,5 @@ fn take_over(image: &Image, broker: BrokerId) -> impl Iterator<Item = Change> {
     })
 }
 
-wire_struct! { SetQuarantine = SetQuarantine { broker_id, stage, reason, strikes, automatic } }
+wire_struct! { SetQuarantine = SetQuarantine { broker_id, stage, reason, strikes, automatic, keeps_leaders } }
 wire_struct! { QuarantineCondition = QuarantineCondition { epoch, stage } }

@@ -30,6 +30,7 @@ impl Command {
             | Self::AssignDirectories(_)
             | Self::CordonDirectories(_)
             | Self::SetQuarantine(_)
+            | Self::TransferLeaders(_)
             | Self::RecordEvent(_)
             | Self::FailDirectories(_) => return 0,
             // An empty batch is a barrier, which must not overtake any command.

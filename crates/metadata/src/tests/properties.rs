@@ -13,6 +13,7 @@ use uuid::Uuid;
 use super::fixtures::{
     Cluster, assigned, by_name, create, delete, elect, register, registration, unclean_topic,
 };
+use crate::kept_leaders::{leader_of, paused_leader};
 use crate::{
     Broker, BrokerEpoch, BrokerId, BrokerIncarnation, BrokerSession, Change, Changes, Command,
     Counts, DedupEntry, DedupKey, Election, Envelope, FeatureLevel, Image, IsrMember,
@@ -365,7 +366,7 @@ fn check_partition(image: &Image, row: &Partition) {
     match row.leader {
         Some(leader) => assert!(row.is_in_sync(leader) && active(&leader), "{row:?}"),
         None => assert!(
-            !row.isr.iter().any(active),
+            !row.isr.iter().any(active) || paused_leader(image, row).is_some(),
             "an offline partition must not have an active ISR member: {row:?}"
         ),
     }
@@ -402,7 +403,10 @@ fn check_eligible(image: &Image, row: &Partition) {
         // over here, and loses its eligibility when it registers with one.
         let was_last_in_sync = row.leader.is_none() && eligible.replicas.len() == 1;
         assert!(image.broker(*id).is_some() || was_last_in_sync, "{row:?}");
-        assert!(row.leader.is_some() || !image.is_running(*id), "{row:?}");
+        assert!(
+            leader_of(image, row).is_some() || !image.is_running(*id),
+            "{row:?}"
+        );
     }
     assert_eq!(eligible.last_leader.is_some(), row.leader.is_none());
     assert!(eligible.last_leader.is_none_or(|id| row.is_replica(id)));

@@ -370,12 +370,12 @@ fn released_levels_store_no_quarantine() {
     }
 }
 
-fn random_replicas(rng: &mut Rng) -> Vec<u32> {
+pub(super) fn random_replicas(rng: &mut Rng) -> Vec<u32> {
     let (first, count) = (rng.scaled(4), one_of(rng, &[1, 2, 3, 3, 3, 4]));
     (0..count).map(|at| (first + at) % 4 + 1).collect()
 }
 
-fn random_command(rng: &mut Rng, cluster: &Cluster) -> Command {
+pub(super) fn random_command(rng: &mut Rng, cluster: &Cluster) -> Command {
     let (id, row) = (rng.scaled(4) + 1, cluster.partition("orders", 0));
     match rng.below(20) {
         0 | 1 => SetQuarantine::manual(BrokerId(id), ""),

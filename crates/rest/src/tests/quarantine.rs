@@ -119,7 +119,11 @@ async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
         (Obstacle::ControllerUnsure, "brokers list", false),
         (Obstacle::SeveralSuspects, "brokers list", true),
         (Obstacle::Frozen, "kafka status", true),
-        (Obstacle::FeatureLevel, "brokers get 1", true),
+        (
+            Obstacle::FeatureLevel(FeatureLevel::QUARANTINES),
+            "brokers get 1",
+            true,
+        ),
         (Obstacle::ReportOnly, "brokers quarantine 1 --dry-run", true),
     ] {
         suspect(&server, 1, symptom.clone(), obstacle);

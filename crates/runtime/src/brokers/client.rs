@@ -200,6 +200,16 @@ impl Client {
         within(TIMEOUT, response).await.ok()
     }
 
+    /// Sends one request on an open connection. The caller limits the time.
+    pub(super) async fn ask_on(
+        &self,
+        connection: &mut Connection,
+        request: &[u8],
+    ) -> Result<Vec<u8>, String> {
+        let response = exchange(&mut connection.stream, request, RESPONSE_BYTES_MAX).await;
+        response.map_err(|failure| self.explain(&connection.listener, failure).reason)
+    }
+
     /// Takes the connection out of `kept`, and returns the one that has had a complete exchange.
     async fn fetch(
         &self,

@@ -150,6 +150,7 @@ fn quarantine(values: &Values<'_>) -> Result<Mode, ConfigError> {
         // Tools that read YAML 1.1, such as Helm and Ansible, turn an unquoted `off` into `false`.
         "off" | "false" => Ok(Mode::Off),
         "report" => Ok(Mode::Report),
+        "safe" => Ok(Mode::Safe),
         "act" => Ok(Mode::Act),
         _ => Err(values.invalid(KAFKA_QUARANTINE, text, KAFKA_QUARANTINE.rule())),
     }

@@ -61,6 +61,7 @@ fn table_of_metrics_is_up_to_date() {
         since: crate::ids::now(),
         strikes: 0,
         keeps_partitions: false,
+        keeps_leaders: false,
     };
     let finding = Finding {
         broker: BrokerId(1),

@@ -69,6 +69,12 @@ pub async fn kafka_rows_round_trip(backend: &dyn Backend) -> Result<(), StoreErr
 pub async fn quarantines_round_trip(backend: &dyn Backend) -> Result<(), StoreError> {
     let mut history = history_of(commands().expect("valid names"));
     let second = history.image().broker(BrokerId(2)).expect("registered");
+    let safe = SetQuarantine::safe(second, "stalled", 3);
+    let mut safe = history.wrap(safe);
+    safe.idempotency = None;
+    history.append(Some(&safe));
+    let second = history.image().broker(BrokerId(2)).expect("registered");
+    assert!(second.is_quarantined());
     let probation = SetQuarantine::automatic(second, Some(Stage::Probation), "stalled", 3);
     for command in [
         Command::RegisterBroker(registration(3).expect("valid names")),

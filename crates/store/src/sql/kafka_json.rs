@@ -38,11 +38,15 @@ pub(crate) fn related_text(event: &Event) -> Option<String> {
 pub(crate) fn kafka_text(broker: &Broker) -> Option<String> {
     let mut object = broker.kafka.as_deref().map(registration_object);
     if let Some(it) = &broker.quarantine {
-        object.get_or_insert_default()["quarantine"] = json!({
+        let stored = &mut object.get_or_insert_default()["quarantine"];
+        *stored = json!({
             "probation": it.stage == Stage::Probation, "automatic": it.origin == Origin::Automatic,
             "reason": it.reason, "sinceMs": it.since.0, "strikes": it.strikes,
             "keepsPartitions": it.keeps_partitions,
         });
+        if it.keeps_leaders {
+            stored["keepsLeaders"] = Value::Bool(true);
+        }
     }
     object.as_ref().map(Value::to_string)
 }
@@ -130,6 +134,7 @@ fn quarantine(value: &Value) -> Option<Quarantine> {
         since: WallTime(value["sinceMs"].as_i64()?),
         strikes: value["strikes"].as_u64()?.try_into().ok()?,
         keeps_partitions: value["keepsPartitions"].as_bool()?,
+        keeps_leaders: value["keepsLeaders"] == true,
     })
 }
 

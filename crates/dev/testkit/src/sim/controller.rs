@@ -12,8 +12,9 @@ use dmq_controller::elections::{
 };
 use dmq_controller::removals::{Heartbeats, Removals};
 use dmq_controller::stalls::{
-    self, Contacts, Finding, Mode, Observations, Question, Reading, StallDetector, Timeouts,
+    self, Contacts, Finding, Observations, Question, Reading, StallDetector, Timeouts,
 };
+use dmq_controller::transfers::LeaderTransfer;
 use dmq_controller::{LocalState, active_term};
 use dmq_ids::{Rng, Term};
 use dmq_metadata::{BrokerId, BrokerSession, Command, Image};
@@ -56,6 +57,7 @@ pub(super) struct Tenure {
     removals: Removals,
     detector: StallDetector,
     stepped_at: Duration,
+    transfer: LeaderTransfer,
     pub(super) fetched: BTreeMap<BrokerId, u64>,
     heartbeats: BTreeMap<BrokerId, Duration>,
     questions: Vec<Question>,
@@ -104,6 +106,7 @@ impl Controller {
                 .extend(tenure.removals.step(around.local, &heartbeats));
             tenure.collect_sizes(around);
             decisions.commands.extend(tenure.detect_stalls(around)?);
+            decisions.commands.extend(tenure.transfer_leaders(around));
             decisions.commands.extend(tenure.balance(around.local));
         }
         Ok(decisions)
@@ -227,6 +230,7 @@ impl Tenure {
             removals: Removals::default(),
             detector: StallDetector::default(),
             stepped_at: Duration::ZERO,
+            transfer: LeaderTransfer::default(),
             fetched: BTreeMap::new(),
             heartbeats: BTreeMap::new(),
             questions: Vec::new(),
@@ -306,7 +310,7 @@ impl Tenure {
         let mut decision = self.detector.step(&Observations {
             now,
             image,
-            mode: Mode::Act,
+            mode: around.cluster.mode,
             timeouts: Timeouts::new(SESSION_TIMEOUT),
             is_frozen: status.is_leadership_frozen,
             is_shutdown_delayed: status.is_shutdown_delayed,
@@ -321,6 +325,18 @@ impl Tenure {
             quarantine::check_proposal(set, image, around.cluster, around.now)?;
         }
         Ok(decision.command)
+    }
+
+    fn transfer_leaders(&mut self, around: &Surroundings<'_>) -> Option<Command> {
+        let LocalState { now, image, status } = around.local;
+        if status.is_leadership_frozen {
+            return None;
+        }
+        let applied = |id| Some(around.cluster.brokers.get(&id)?.read_offset);
+        let timeouts = Timeouts::new(SESSION_TIMEOUT);
+        let survey = self.transfer.step(now, image, timeouts, applied)?;
+        let request = survey.conclude(now, &around.cluster.logs(&survey))?;
+        Some(Command::TransferLeaders(request))
     }
 
     fn balance(&mut self, local: LocalState<'_>) -> Vec<Command> {

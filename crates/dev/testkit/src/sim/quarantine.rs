@@ -93,6 +93,8 @@ pub(super) fn check_entry(
         .partitions()
         .filter_map(|old| Some((old, after.partition(old.topic_id, old.partition_id)?)))
     {
+        let is_transfer = matches!(command, Command::TransferLeaders(_));
+        faults.safe_moves += u64::from(is_transfer && new.isr != old.isr);
         if let Some(problem) = partition_problem(command, after, old, new) {
             return Err(format!(
                 "{problem}: {command:?} turned {old:?} into {new:?}"
@@ -137,10 +139,27 @@ fn partition_problem(
 ) -> Option<&'static str> {
     let is_restricted = |id: &BrokerId| image.quarantine(*id).is_some();
     let is_writable = |row: &Partition| row.isr.len() >= minimum_isr(image, row);
+    let is_safe = |id: BrokerId| {
+        image
+            .quarantine(id)
+            .is_some_and(|stored| stored.keeps_leaders)
+    };
+    let is_paused = |row: &Partition| row.leader.is_none() && !row.isr.is_empty();
+    if is_paused(new) && (old == new || matches!(command, Command::TransferLeaders(_))) {
+        let has_cause = new
+            .isr
+            .iter()
+            .any(|id| is_safe(*id) && image.is_quarantined(*id));
+        return (!has_cause).then_some("a pause outlasted its quarantine");
+    }
+    let is_kept = |id: BrokerId| is_safe(id) && !image.allows_unclean(new.topic_id);
     let has_failed = new.leader.is_none() || new.is_unclean_successor_of(old);
     if let Command::SetQuarantine(set) = command {
         if has_failed && old != new {
             return Some("a quarantine left a partition without a clean leader");
+        }
+        if old.leader == Some(set.broker_id) && is_kept(set.broker_id) && new.leader != old.leader {
+            return Some("a safe quarantine moved a leader without evidence");
         }
         if set.automatic.is_some() && is_writable(old) && !is_writable(new) {
             return Some("an automatic quarantine stopped writes");
@@ -151,13 +170,15 @@ fn partition_problem(
         return Some("a quarantined broker was not elected although only it could lead");
     }
     let leader = image.broker(new.leader?)?;
-    let is_removable = new.original().len() > minimum_isr(image, new)
+    let is_removable = !is_kept(leader.id)
+        && new.original().len() > minimum_isr(image, new)
         && new.isr.iter().any(|id| image.is_active(*id));
     if leader.appears_fenced() {
         Some("a leader is hidden from clients")
     } else if is_removable && !new.isr.iter().all(|id| image.is_active(*id)) {
         Some("a quarantined broker is in an ISR that can spare it")
     } else if new.leader != old.leader
+        && !(is_paused(old) && old.is_in_sync(leader.id))
         && is_restricted(&leader.id)
         && !new.isr.iter().all(is_restricted)
     {

@@ -204,6 +204,7 @@ counters! {
     reverted_copies: "Copies that the disk guard reverted.",
     compared_logs: "Unclean elections in a cluster that compares logs.",
     quarantines: "Brokers that the controller quarantined.",
+    safe_moves: "Partitions that it moved off them after a pause.",
     probations: "Brokers that it put on probation.",
     releases: "Brokers that it released.",
     kafka_records: "Records fetched by Kafka brokers.",

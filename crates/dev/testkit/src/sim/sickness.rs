@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use dmq_controller::LocalState;
+use dmq_controller::stalls::Mode;
 use dmq_ids::Rng;
 use dmq_metadata::fixtures::set;
 use dmq_metadata::quarantine::Origin;
@@ -61,9 +62,14 @@ pub(super) struct Sickness {
 impl Sickness {
     pub(super) fn new(params: &Params) -> Self {
         let mut rng = Rng::new(params.seed ^ 0x51c);
+        let mode = if params.seed.is_multiple_of(2) {
+            Mode::Safe
+        } else {
+            Mode::Act
+        };
         Self {
             image: Image::new(ClusterId::parse(CLUSTER).expect("a valid cluster ID")),
-            cluster: Cluster::new(params.outages, &mut rng),
+            cluster: Cluster::new(params.outages, mode, &mut rng),
             deadlines: Deadlines::default(),
             overlaps: Overlaps::default(),
             next_incident: 30 * SECOND,

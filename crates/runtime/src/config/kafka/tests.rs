@@ -211,12 +211,14 @@ fn node_with_accounts_requires_client_certificates_on_the_listener() {
 }
 
 #[test]
-fn quarantine_acts_by_default_and_accepts_an_unquoted_off() {
-    assert_eq!(config(&[PORT]).kafka.unwrap().quarantine, Mode::Act);
+fn quarantine_is_safe_by_default_and_accepts_an_unquoted_off() {
+    assert_eq!(config(&[PORT]).kafka.unwrap().quarantine, Mode::Safe);
     for (text, mode) in [
         ("off", Mode::Off),
         ("false", Mode::Off),
         ("Report", Mode::Report),
+        ("safe", Mode::Safe),
+        ("act", Mode::Act),
     ] {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, format!("kafka:\n  quarantine: {text}\n")).unwrap();
@@ -225,5 +227,8 @@ fn quarantine_acts_by_default_and_accepts_an_unquoted_off() {
         assert_eq!(load(&given).unwrap().kafka.unwrap().quarantine, mode);
     }
     let flags = [PORT, ("kafka.quarantine", "on")];
-    assert_rejected(&flags, &["kafka.quarantine", "off or report or act"]);
+    assert_rejected(
+        &flags,
+        &["kafka.quarantine", "off or report or safe or act"],
+    );
 }

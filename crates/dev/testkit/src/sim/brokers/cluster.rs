@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_controller::elections::{Found, Questions};
-use dmq_controller::stalls::{Question, Reading};
+use dmq_controller::stalls::{Mode, Question, Reading};
+use dmq_controller::transfers::{Logs, Survey};
 use dmq_ids::Rng;
 use dmq_metadata::log_dirs::{Directory, LogDirs, Space};
 use dmq_metadata::longest_log;
@@ -30,12 +31,14 @@ pub(in crate::sim) struct Cluster {
     /// Whether the run has outages. Its brokers then act on the metadata that they have fetched.
     /// Otherwise they know it at once, and their producers write in bursts.
     pub(in crate::sim) has_outages: bool,
+    /// The nodes' `kafka.quarantine`.
+    pub(in crate::sim) mode: Mode,
     partitions: BTreeMap<PartitionKey, SimPartition>,
 }
 
 impl Cluster {
     /// Draws three to five brokers, each of which is to lead one partition of every topic.
-    pub(in crate::sim) fn new(has_outages: bool, rng: &mut Rng) -> Self {
+    pub(in crate::sim) fn new(has_outages: bool, mode: Mode, rng: &mut Rng) -> Self {
         let count = 3 + rng.scaled(3);
         let kinds = [
             ("busy", 3, None),
@@ -69,6 +72,7 @@ impl Cluster {
             topics: topics.collect(),
             is_reachable: !rng.once_in(5),
             has_outages,
+            mode,
             partitions: BTreeMap::new(),
         }
     }
@@ -202,6 +206,21 @@ impl Cluster {
             }
         }
         found
+    }
+
+    /// Responds to the requests that compare a quarantined leader's logs with its followers'.
+    pub(in crate::sim) fn logs(&self, survey: &Survey) -> Logs {
+        let mut logs = Logs::new();
+        for (id, rows) in survey.questions() {
+            let report = |row: &Partition| {
+                let log = self.partitions.get(&row.key())?.report(id, row)?;
+                Some(((row.key(), id), log))
+            };
+            if self.responds(id) {
+                logs.extend(rows.into_iter().filter_map(report));
+            }
+        }
+        logs
     }
 
     /// Responds to `DescribeLogDirs`.
