@@ -11,6 +11,8 @@ pub enum KafkaFault {
     None,
     /// A broker is cut off from the other brokers.
     CutOff,
+    /// A broker is cut off from the other brokers for 8 s.
+    CutOff8,
     /// One-way cut: other brokers cannot reach a broker.
     CutInbound,
     /// One-way cut: a broker cannot reach the others.
@@ -21,6 +23,8 @@ pub enum KafkaFault {
     LostHost,
     /// All disks of a broker hang.
     HungDisk,
+    /// All disks of a broker hang for 10 s.
+    HungDisk10,
     /// Both data directories of a broker hang.
     HungData,
     /// One data directory of two hangs.

@@ -1,4 +1,4 @@
-// Runs four producers and a consumer group on one topic, and prints events for history.rs.
+// Runs five producers and a consumer group on one topic, and prints events for history.rs.
 //
 // The arguments are the brokers, the topic, its partition count, the bytes per second of additional
 // traffic, and the configs of the producer with short timeouts as key=value. A newline on standard
@@ -17,6 +17,9 @@ import org.apache.kafka.common.serialization.*;
 public class Clients {
     static final int TICK_MS = 500;
     static final int TRANSACTION_TICK_MS = 1000;
+    static final int BUSY_TICK_MS = 20;
+    // The time between two of the busy producer's records in a partition.
+    static final int BUSY_STEP_MS = 2;
     static final int GROUP_MEMBERS = 2;
     // Outlasts the default request timeout.
     static final Duration DRAIN = Duration.ofSeconds(35);
@@ -45,6 +48,7 @@ public class Clients {
             start(() -> write("default")),
             start(() -> write("short", Arrays.copyOfRange(arguments, 4, arguments.length))),
             start(() -> write("acks1", "acks=1")),
+            start(Clients::writeBusily),
             start(Clients::transact));
         if (bulkRate > 0) start(() -> writeBulk(bulkRate));
         for (int i = 0; i < GROUP_MEMBERS; i++) start(Clients::consume);
@@ -64,18 +68,33 @@ public class Clients {
 
     static void write(String name, String... configs) {
         try (var producer = producer(configs)) {
-            everyTick(TICK_MS, tick -> {
-                for (var record : records(name, tick)) {
-                    try {
-                        producer.send(record, (at, error) -> {
-                            if (error == null) acknowledge(record);
-                            else System.err.println(record.value() + ": " + error);
-                        });
-                    } catch (KafkaException error) {
-                        System.err.println(record.value() + ": " + error);
-                    }
+            everyTick(TICK_MS, tick -> send(producer, name, tick));
+        }
+    }
+
+    // Makes up for the ticks that it has missed, so that a slow machine does not lower its rate.
+    static void writeBusily() {
+        try (var producer = producer("acks=1")) {
+            long next = System.currentTimeMillis();
+            while (!isFinishing) {
+                sleep(BUSY_TICK_MS);
+                for (long now = System.currentTimeMillis(); next <= now; next += BUSY_STEP_MS) {
+                    if (!isIdle) send(producer, "busy", next);
                 }
-            });
+            }
+        }
+    }
+
+    static void send(Producer<String, String> producer, String name, long tick) {
+        for (var record : records(name, tick)) {
+            try {
+                producer.send(record, (at, error) -> {
+                    if (error == null) acknowledge(record);
+                    else System.err.println(record.value() + ": " + error);
+                });
+            } catch (KafkaException error) {
+                System.err.println(record.value() + ": " + error);
+            }
         }
     }
 
@@ -160,7 +179,7 @@ public class Clients {
         return true;
     }
 
-    // All producers share their ticks, so that one fetch copies the records of several.
+    // The producers share their ticks, so that one fetch copies the records of several.
     static void everyTick(int interval, LongConsumer action) {
         for (long tick = 0; !isFinishing; out.flush()) {
             long now = System.currentTimeMillis();

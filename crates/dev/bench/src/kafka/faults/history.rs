@@ -10,7 +10,14 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 
 /// In the order of the table's columns. The consumer group follows them.
-const PRODUCERS: [&str; 5] = ["default", "short", "acks1", "transactional", "librdkafka"];
+const PRODUCERS: [&str; 6] = [
+    "default",
+    "short",
+    "acks1",
+    "busy",
+    "transactional",
+    "librdkafka",
+];
 
 /// What a fault did to one client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -166,7 +173,7 @@ mod tests {
 
     const DEFAULT: usize = 0;
     const ACKS_1: usize = 2;
-    const GROUP: usize = 5;
+    const GROUP: usize = PRODUCERS.len();
 
     fn impacts(struck_at: u64, events: &[&str]) -> Vec<Impact> {
         let mut history = History::default();

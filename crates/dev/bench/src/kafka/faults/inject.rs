@@ -22,6 +22,9 @@ use crate::kafka::supervised::Supervised;
 
 /// How long a server is away. It outlasts a controller failover, and a broker's session.
 const OUTAGE: Duration = Duration::from_secs(15);
+/// Faults that end before Kafka would shrink an ISR, so that waiting loses nothing.
+const BLIP: Duration = Duration::from_secs(8);
+const BRIEF_HANG: Duration = Duration::from_secs(10);
 /// Separates two steps of a fault.
 const MOMENT: Duration = Duration::from_secs(1);
 /// How long traffic pauses. It outlasts a broker's session.
@@ -78,7 +81,8 @@ impl Cluster<'_> {
         Ok(())
     }
 
-    /// Returns when the fault has ended. Cuts and hung disks last for `duration`.
+    /// Returns when the fault has ended. Cuts and hung disks last for `duration`, unless their
+    /// name has a time.
     pub(super) async fn inject(
         &mut self,
         fault: Fault,
@@ -93,12 +97,14 @@ impl Cluster<'_> {
         match fault {
             Fault::None => sleep(OUTAGE).await,
             Fault::CutOff => cut_victim(&hosts.brokers, Cut::All).await?,
+            Fault::CutOff8 => self.cut(&victim, &hosts.brokers, Cut::All, BLIP).await?,
             Fault::CutInbound => cut_victim(&hosts.brokers, Cut::Inbound(PORT)).await?,
             Fault::CutOutbound => cut_victim(&hosts.brokers, Cut::Outbound(PORT)).await?,
             Fault::CutFromController => self.cut(&victim, &active, Cut::All, OUTAGE).await?,
             Fault::LostHost => self.lose_host(duration).await?,
             Fault::SickZone => self.degrade_zone(duration).await?,
             Fault::HungDisk => self.hang("", duration).await?,
+            Fault::HungDisk10 => self.hang("", BRIEF_HANG).await?,
             Fault::HungData => self.hang("data-", duration).await?,
             Fault::HungDirectory => self.hang(self.second_directory()?, duration).await?,
             Fault::HungMetadata => self.hang(METADATA_DIR, duration).await?,

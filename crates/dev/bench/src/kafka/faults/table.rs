@@ -11,9 +11,9 @@ use super::history::Impact;
 use crate::kafka::report::name;
 use crate::table::median_duration;
 
-const HEADER: &str = "| Fault | Controller | `acks=all` | Short timeouts | `acks=1` | Transactions \
-    | librdkafka | Consumer group | Back to normal | Quarantined |\n\
-    |---|---|--:|--:|--:|--:|--:|--:|--:|---|";
+const HEADER: &str = "| Fault | Controller | `acks=all` | Short timeouts | `acks=1` | Busy `acks=1` \
+    | Transactions | librdkafka | Consumer group | Back to normal | Quarantined |\n\
+    |---|---|--:|--:|--:|--:|--:|--:|--:|--:|---|";
 const LEGEND: &str = "A client's cell has its longest stall in seconds, followed by any lost records and\n\
     failed writes. \"Back to normal\" is in seconds from the end of the fault. A result in bold is\n\
     clearly worse than the other controller's.";
@@ -159,7 +159,7 @@ impl Table {
                 .and_then(|(_, it)| measured(it));
             let cells = match measured(trials) {
                 Some(own) => cells(side, &own, other.as_ref().unwrap_or(&own)),
-                None => "not measured | - | - | - | - | - | - | -".to_owned(),
+                None => "not measured | - | - | - | - | - | - | - | -".to_owned(),
             };
             let title = title.take().unwrap_or_default();
             format!("| {title} | {} | {cells} |", name(side))
@@ -183,7 +183,7 @@ mod tests {
 
     fn result(impact: Impact, recovery: Option<Duration>) -> FaultResult {
         FaultResult {
-            impacts: vec![impact; 6],
+            impacts: vec![impact; 7],
             records: 0,
             recovery,
             quarantines: Vec::new(),
@@ -229,7 +229,7 @@ mod tests {
         let text = table.markdown();
         let lines: Vec<&str> = text.lines().filter(|it| it.starts_with('|')).collect();
         assert!(
-            lines.iter().all(|it| it.matches('|').count() == 11),
+            lines.iter().all(|it| it.matches('|').count() == 12),
             "{text}"
         );
         assert!(
