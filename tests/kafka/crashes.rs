@@ -1,6 +1,9 @@
 //! Crashes and restarts of real brokers under load. Most sessions last an hour, so that a broker can
 //! only be fenced early.
 
+mod addresses;
+mod proxy;
+
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Command, Stdio};
 use std::time::Duration;

@@ -1,22 +1,24 @@
-//! Decides which brokers to probe, and when a refused probe shows that a broker has crashed.
+//! Decides which brokers to probe, and when the probes show that a broker has crashed.
 //!
-//! A refusal alone proves little, because a firewall or a forwarded port can cause one too. It counts
-//! only if the same address has recently accepted a probe of this node for the same broker epoch, and
-//! the broker has had time to connect, but has not. Its connections must not all have been reset: the
-//! kernel closes the idle ones of a dead process with a FIN, which a firewall never sends.
+//! A leader that is fenced while it runs goes on acknowledging `acks=1` records, which are then lost.
+//! So a broker has crashed only if all of this holds:
+//!
+//! - It has had time to connect, but has not. Its connections were not all reset: the kernel closes the
+//!   idle ones of a dead process with a FIN, which a firewall never sends.
+//! - An address refuses probes that has recently accepted one of this node for the same broker epoch.
+//! - None of its addresses still leads to it. A proxy that exits causes FINs and refusals too, but
+//!   only on the ports and connections that it carries.
 
-use std::collections::BTreeMap;
+mod endpoint;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use dmq_metadata::{BrokerId, BrokerSession, Image};
+use dmq_metadata::{BrokerId, BrokerSession, Host, Image};
 
-/// How often a reachable broker is probed, which is as often as a kubelet does by default.
-const INTERVAL: Duration = Duration::from_secs(10);
-/// How long an accepted probe vouches for its address. Covers an interval and a failover.
-const TRUSTED_FOR: Duration = Duration::from_secs(15);
-/// The time between probes of a missing broker, and the first backoff for an unreachable one.
-const RETRY: Duration = Duration::from_millis(500);
+use self::endpoint::{Endpoint, TRUSTED_FOR};
+
 /// A live broker whose connections were reset fetches again within about 100 ms.
 const RECONNECT_TIME: Duration = Duration::from_millis(300);
 /// The time that brokers get to find a new controller.
@@ -25,7 +27,7 @@ const DISCOVERY_TIME: Duration = Duration::from_millis(1_500);
 const IDLE_MAX: Duration = Duration::from_secs(5);
 /// Connections that end within this time of each other have the same cause.
 const TOGETHER: Duration = Duration::from_secs(1);
-const IN_FLIGHT_MAX: usize = 32;
+const IN_FLIGHT_MAX: usize = 128;
 
 pub type ConnectionId = u64;
 
@@ -38,7 +40,12 @@ pub struct Probe {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeOutcome {
+    /// The connection was accepted, and has stayed open.
     Accepted,
+    /// The connection failed, but that of an earlier probe is still open.
+    StillConnected,
+    /// The connection was accepted and closed, as by a load balancer that has no backend.
+    Dropped,
     Refused,
     /// Any other error, or a timeout.
     Unknown,
@@ -58,33 +65,32 @@ pub struct CrashDetector {
 struct Target {
     session: BrokerSession,
     ip: IpAddr,
-    /// The last address that accepted a probe, and when.
-    accepted: Option<(SocketAddr, Duration)>,
-    /// The number of probes since then.
-    failures: u32,
-    probed_at: Option<Duration>,
-    is_in_flight: bool,
+    endpoints: BTreeMap<SocketAddr, Endpoint>,
+    probed_since: Option<Duration>,
     disconnected_at: Option<Duration>,
     /// When it last closed a connection with a FIN.
     hung_up_at: Option<Duration>,
 }
 
 impl Target {
-    fn trusted(&self, now: Duration) -> Option<SocketAddr> {
-        let (address, at) = self.accepted?;
-        (now < at + TRUSTED_FOR).then_some(address)
+    /// A shared address shows nothing about this broker, whether it accepts or refuses.
+    fn own_endpoints(&self) -> impl Iterator<Item = &Endpoint> {
+        let endpoints = self.endpoints.values();
+        endpoints.filter(|endpoint| !endpoint.is_shared)
     }
 
-    fn is_due(&self, missing_since: Option<Duration>, now: Duration) -> bool {
-        let missing_since = missing_since.filter(|_| self.trusted(now).is_some());
-        let backoff = match (missing_since, self.failures) {
-            // Brokers that crashed together must be probed together.
-            (Some(since), _) if self.probed_at < Some(since) => Duration::ZERO,
-            (Some(_), _) => RETRY,
-            (None, 0) => INTERVAL,
-            (None, failures) => INTERVAL.min(RETRY * (1 << (failures - 1).min(8))),
-        };
-        !self.is_in_flight && self.probed_at.is_none_or(|at| now >= at + backoff)
+    fn set_addresses(&mut self, addresses: &BTreeSet<SocketAddr>) {
+        self.endpoints
+            .retain(|address, _| addresses.contains(address));
+        for address in addresses {
+            self.endpoints.entry(*address).or_default();
+        }
+    }
+
+    fn is_watched(&self, now: Duration) -> bool {
+        self.own_endpoints()
+            .any(|endpoint| endpoint.is_reachable(now))
+            && !self.own_endpoints().any(|endpoint| endpoint.is_lost(now))
     }
 }
 
@@ -126,100 +132,124 @@ impl CrashDetector {
         let target = Target {
             session,
             ip,
-            accepted: None,
-            failures: 0,
-            probed_at: None,
-            is_in_flight: false,
+            endpoints: BTreeMap::new(),
+            probed_since: None,
             disconnected_at: None,
             hung_up_at: None,
         };
         self.targets.insert(session.broker_id, target);
     }
 
-    pub fn has_reached(&self, session: BrokerSession) -> bool {
+    /// Whether the address is still one of the broker's, and has accepted a probe.
+    pub fn has_reached(&self, session: BrokerSession, address: SocketAddr) -> bool {
         let target = self.targets.get(&session.broker_id);
-        target.is_some_and(|it| it.session == session && it.accepted.is_some())
+        let target = target.filter(|target| target.session == session);
+        let endpoint = target.and_then(|target| target.endpoints.get(&address));
+        endpoint.is_some_and(|endpoint| endpoint.has_accepted)
+    }
+
+    /// Returns the connected brokers whose crash this node would not notice. A new broker first gets
+    /// time to open its ports.
+    pub fn unwatched(&self, now: Duration) -> BTreeSet<BrokerId> {
+        let unwatched = self.targets.iter().filter(|(broker, target)| {
+            let is_settled = (target.probed_since).is_some_and(|since| now >= since + TRUSTED_FOR);
+            is_settled && self.connections.contains_key(broker) && !target.is_watched(now)
+        });
+        unwatched.map(|(broker, _)| *broker).collect()
     }
 
     pub fn locations(&self) -> impl Iterator<Item = (BrokerSession, IpAddr)> {
         self.targets.values().map(|it| (it.session, it.ip))
     }
 
-    /// Returns the probes to start now. `ports` is [`ports_of`] for the current image.
+    /// Returns the probes to start now. `addresses` is [`addresses_of`] for the current image.
     pub fn start_probes(
         &mut self,
         is_leader: bool,
-        ports: impl Fn(BrokerSession) -> Vec<u16>,
+        mut addresses: impl FnMut(BrokerSession, IpAddr) -> BTreeSet<SocketAddr>,
         now: Duration,
     ) -> Vec<Probe> {
         self.leading_since = is_leader.then(|| self.leading_since.unwrap_or(now));
-        self.targets.retain(|_, it| !ports(it.session).is_empty());
-        let targets = self.targets.values();
-        let targets = targets.map(|it| (it, self.missing_since(it, now)));
-        let mut due: Vec<_> = targets
-            .filter(|(it, missing)| it.is_due(*missing, now))
-            .collect();
-        due.sort_by_key(|(it, missing)| (missing.is_none(), it.probed_at));
-        due.truncate(IN_FLIGHT_MAX - self.in_flight);
-        let probe = |(target, _): (&Target, _)| {
-            // Tries the broker's listeners in turn, until one accepts.
-            let port = ports(target.session).into_iter().cycle();
-            let next = port
-                .map(|port| SocketAddr::new(target.ip, port))
-                .nth(target.failures as usize % 1_024);
-            let recent = target
-                .accepted
-                .filter(|_| target.failures == 0)
-                .map(|it| it.0);
-            Some(Probe {
-                session: target.session,
-                address: target.trusted(now).or(recent).or(next)?,
-                started: now,
-            })
-        };
-        let probes: Vec<Probe> = due.into_iter().filter_map(probe).collect();
-        for probe in &probes {
-            self.in_flight += 1;
-            if let Some(target) = self.targets.get_mut(&probe.session.broker_id) {
-                (target.probed_at, target.is_in_flight) = (Some(now), true);
+        self.targets.retain(|_, target| {
+            target.set_addresses(&addresses(target.session, target.ip));
+            target.probed_since.get_or_insert(now);
+            !target.endpoints.is_empty()
+        });
+        let mut due = Vec::new();
+        for target in self.targets.values() {
+            let is_trusted = (target.own_endpoints()).any(|endpoint| endpoint.is_trusted(now));
+            let missing_since = self.missing_since(target, now).filter(|_| is_trusted);
+            for (&address, endpoint) in &target.endpoints {
+                if endpoint.is_due(missing_since, now) {
+                    let priority = (missing_since.is_none(), endpoint.probed_at());
+                    let probe = Probe {
+                        session: target.session,
+                        address,
+                        started: now,
+                    };
+                    due.push((priority, probe));
+                }
             }
         }
-        probes
+        due.sort_by_key(|(priority, _)| *priority);
+        due.truncate(IN_FLIGHT_MAX - self.in_flight);
+        self.in_flight += due.len();
+        for (_, probe) in &due {
+            if let Some(endpoint) = self.endpoint_of(*probe) {
+                endpoint.probing_since = Some(now);
+            }
+        }
+        due.into_iter().map(|(_, probe)| probe).collect()
     }
 
     /// Returns whether the broker has crashed. That is reported only once, so that a report which the
     /// driver has ignored during a hold does not come back after it.
     pub fn finish_probe(&mut self, probe: Probe, outcome: ProbeOutcome, now: Duration) -> bool {
         self.in_flight -= 1;
-        let has_crashed = outcome == ProbeOutcome::Refused && self.is_conclusive(probe, now);
-        let target = self.targets.get_mut(&probe.session.broker_id);
-        let Some(target) =
-            target.filter(|it| (it.session, it.ip) == (probe.session, probe.address.ip()))
-        else {
+        let endpoint = self.endpoint_of(probe);
+        let is_awaited = |endpoint: &&mut Endpoint| endpoint.probing_since == Some(probe.started);
+        let Some(endpoint) = endpoint.filter(is_awaited) else {
             return false;
         };
-        target.is_in_flight = false;
+        endpoint.record(outcome, probe.started);
         if outcome == ProbeOutcome::Accepted {
-            (target.accepted, target.failures) = (Some((probe.address, now)), 0);
-        } else {
-            target.failures = target.failures.saturating_add(1);
-            target.accepted.take_if(|_| has_crashed);
+            self.mark_if_shared(probe.address, now);
+            return false;
+        }
+        let broker = probe.session.broker_id;
+        let target = self.targets.get(&broker);
+        let has_crashed = target.is_some_and(|target| self.has_crashed(target, now));
+        if has_crashed && let Some(target) = self.targets.get_mut(&broker) {
+            target.endpoints.values_mut().for_each(Endpoint::distrust);
         }
         has_crashed
     }
 
-    fn is_conclusive(&self, probe: Probe, now: Duration) -> bool {
-        // Behind NAT, the process at this address may be another broker.
-        let mut targets = self.targets.values();
-        let is_shared =
-            targets.any(|it| it.session != probe.session && it.trusted(now) == Some(probe.address));
-        let target = self.targets.get(&probe.session.broker_id);
-        !is_shared
-            && target.is_some_and(|it| {
-                it.session == probe.session
-                    && it.trusted(now) == Some(probe.address)
-                    && self.missing_since(it, probe.started).is_some()
-            })
+    fn endpoint_of(&mut self, probe: Probe) -> Option<&mut Endpoint> {
+        let target = self.targets.get_mut(&probe.session.broker_id);
+        let target = target.filter(|target| target.session == probe.session)?;
+        target.endpoints.get_mut(&probe.address)
+    }
+
+    fn mark_if_shared(&mut self, address: SocketAddr, now: Duration) {
+        let targets = self.targets.values_mut();
+        let endpoints = targets.filter_map(|target| target.endpoints.get_mut(&address));
+        let trusted: Vec<_> = endpoints
+            .filter(|endpoint| endpoint.is_trusted(now))
+            .collect();
+        let is_shared = trusted.len() > 1;
+        for endpoint in trusted {
+            endpoint.is_shared = is_shared;
+        }
+    }
+
+    fn has_crashed(&self, target: &Target, now: Duration) -> bool {
+        let Some(since) = self.missing_since(target, now) else {
+            return false;
+        };
+        let is_evidence = |endpoint: &Endpoint| endpoint.refuses() && endpoint.is_trusted(now);
+        let may_serve = |endpoint: &Endpoint| endpoint.may_serve(since);
+        target.own_endpoints().any(is_evidence) && !target.own_endpoints().any(may_serve)
     }
 
     /// Returns since when the broker would have had a connection to this controller if it were running.
@@ -235,12 +265,27 @@ impl CrashDetector {
     }
 }
 
-/// Returns the registered ports of a Kafka broker's session, unless it is fenced or replaced.
-pub fn ports_of(image: &Image, session: BrokerSession) -> Vec<u16> {
-    let broker = image.broker(session.broker_id);
-    let serving = broker.filter(|it| it.epoch == session.epoch && !it.fenced && it.kafka.is_some());
-    let listeners = serving.iter().flat_map(|broker| &broker.listeners);
-    listeners.map(|listener| listener.port).collect()
+/// Returns where a Kafka broker may listen, unless its session is fenced or replaced: on each registered
+/// port, at the advertised host and at `source`, from which it sends heartbeats.
+pub fn addresses_of(
+    image: &Image,
+    session: BrokerSession,
+    source: IpAddr,
+    mut resolve: impl FnMut(&Host) -> Vec<IpAddr>,
+) -> BTreeSet<SocketAddr> {
+    let serving = image
+        .broker(session.broker_id)
+        .filter(|broker| broker.epoch == session.epoch && !broker.fenced && broker.kafka.is_some());
+    // The loopback address of a remote broker would lead to this node's own machine.
+    let is_usable =
+        |ip: &IpAddr| source.is_loopback() || !(ip.is_loopback() || ip.is_unspecified());
+    let mut addresses = BTreeSet::new();
+    for listener in serving.iter().flat_map(|broker| &broker.listeners) {
+        let advertised = resolve(&listener.host).into_iter().filter(is_usable);
+        let ips = advertised.chain([source]);
+        addresses.extend(ips.map(|ip| SocketAddr::new(ip, listener.port)));
+    }
+    addresses
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! no rules of their own.
 
 mod certificates;
+mod crashes;
 mod elections;
 mod lagging_replicas;
 mod log_directories;
@@ -53,6 +54,8 @@ pub struct HealthObservations<'a> {
     pub sizes: Snapshot,
     /// The brokers that look sick, but are not quarantined.
     pub suspects: Vec<stalls::Finding>,
+    /// The Kafka brokers whose crash would go unnoticed until their session expires.
+    pub unwatched: BTreeSet<BrokerId>,
     pub shortfalls: Vec<Shortfall>,
     /// Newest first.
     pub jobs: &'a [Job],
@@ -71,6 +74,9 @@ pub fn assess_brokers(seen: &HealthObservations<'_>) -> BrokerHealth {
     elections::assess(&mut health, seen);
     sick_brokers::assess(&mut health, image, &seen.suspects);
     lagging_replicas::assess(&mut health, image);
+    health
+        .warnings
+        .extend(crashes::warning(image, &seen.unwatched));
     let starved = seen.shortfalls.iter().map(|it| it.finding(image));
     health.problems.extend(starved);
     let now_ms = seen.now.0.unsigned_abs();

@@ -21,7 +21,7 @@ use dmq_health::quorum::{MissingVerdict, QuorumAssessment};
 use dmq_health::tokens::BrokerKeys;
 use dmq_metadata::events::EntryActions;
 use dmq_metadata::quarantine::Stage;
-use dmq_metadata::{LogIndex, MemberId, StateCounts};
+use dmq_metadata::{BrokerId, LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
 use dmq_settings::quorum::{MemberState, disk_percent_used};
 use tokio::sync::watch;
@@ -50,6 +50,8 @@ pub struct Health {
     /// Written by the controller's Kafka listener, and copied to the other members, so that the next
     /// controller can tell that a broker has crashed.
     pub broker_addresses: watch::Sender<Vec<BrokerAddress>>,
+    /// The Kafka brokers whose crash would go unnoticed. Empty unless this node is the controller.
+    pub unwatched_brokers: watch::Sender<BTreeSet<BrokerId>>,
     /// The brokers that look sick, but are not quarantined. Empty unless this node is the controller.
     pub findings: watch::Sender<Vec<Finding>>,
     /// Written by the controller's check of the brokers.

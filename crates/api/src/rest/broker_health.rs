@@ -120,6 +120,8 @@ pub enum FindingKind {
     DelegationTokens,
     /// Brokers of a newer Kafka than the nodes know.
     KafkaVersion,
+    /// Kafka brokers that crash detection cannot watch.
+    CrashDetection,
     /// Anything else, including kinds that this client does not know.
     #[default]
     #[serde(other)]

@@ -2,9 +2,10 @@
 
 use std::net::Ipv4Addr;
 
-use dmq_metadata::BrokerEpoch;
+use dmq_metadata::fixtures::{kafka_broker, serving};
+use dmq_metadata::{BrokerEpoch, Command, Listener};
 
-use super::ProbeOutcome::{Accepted, Refused, Unknown};
+use super::ProbeOutcome::{Accepted, Dropped, Refused, StillConnected, Unknown};
 use super::*;
 
 const STEP: Duration = Duration::from_millis(50);
@@ -18,10 +19,23 @@ fn session(broker: u32, epoch: u64) -> BrokerSession {
     }
 }
 
+/// Gives every broker two ports, and any further one only to broker 1.
+fn addresses(session: BrokerSession, ip: IpAddr, own_port: Option<u16>) -> BTreeSet<SocketAddr> {
+    let own_port = own_port.filter(|_| session.broker_id == BROKER);
+    let ports = [9_092, 9_093].into_iter().chain(own_port);
+    ports.map(|port| SocketAddr::new(ip, port)).collect()
+}
+
+/// Returns the outcomes on the first port, and on the others.
+fn ports(first: ProbeOutcome, others: ProbeOutcome) -> impl Fn(u16) -> ProbeOutcome {
+    move |port| if port == 9_092 { first } else { others }
+}
+
 struct Node {
     detector: CrashDetector,
     now: Duration,
     is_leader: bool,
+    own_port: Option<u16>,
     probes: Vec<Probe>,
 }
 
@@ -32,6 +46,7 @@ impl Node {
             detector: CrashDetector::default(),
             now: Duration::ZERO,
             is_leader: true,
+            own_port: None,
             probes: Vec::new(),
         };
         node.detector.record_request(BROKER, 0, node.now);
@@ -44,8 +59,9 @@ impl Node {
     fn run(&mut self, millis: u64, port: impl Fn(u16) -> ProbeOutcome) -> Vec<(u32, u128)> {
         let (start, mut crashes) = (self.now, Vec::new());
         while self.now < start + Duration::from_millis(millis) {
-            let (ports, now) = (|_| vec![9_092, 9_093], self.now);
-            for probe in self.detector.start_probes(self.is_leader, ports, now) {
+            let (own_port, now) = (self.own_port, self.now);
+            let locate = |session, ip| addresses(session, ip, own_port);
+            for probe in self.detector.start_probes(self.is_leader, locate, now) {
                 self.probes.push(probe);
                 let outcome = port(probe.address.port());
                 if self.detector.finish_probe(probe, outcome, now) {
@@ -62,6 +78,10 @@ impl Node {
 
     fn disconnect(&mut self) {
         self.detector.disconnect(BROKER, 0, true, self.now);
+    }
+
+    fn is_unwatched(&self) -> bool {
+        self.detector.unwatched(self.now).contains(&BROKER)
     }
 }
 
@@ -178,14 +198,15 @@ fn address_that_two_brokers_share_is_no_evidence() {
 
 #[test]
 fn probes_are_rate_limited() {
-    for (outcome, expected) in [(Accepted, 8), (Refused, 11)] {
+    for (outcome, expected) in [(Accepted, 2 * 8), (Refused, 2 * 11)] {
         let mut node = Node::serving(|_| outcome);
         node.run(60_000, |_| outcome);
         assert_eq!(node.probes.len(), expected);
     }
     let (mut detector, now) = (CrashDetector::default(), Duration::ZERO);
     (0..1_000).for_each(|id| detector.locate(session(id, 1), IP));
-    let mut start = || detector.start_probes(true, |_| vec![9_092], now).len();
+    let locate = |session, ip| addresses(session, ip, None);
+    let mut start = || detector.start_probes(true, locate, now).len();
     assert_eq!([start(), start()], [IN_FLIGHT_MAX, 0]);
 }
 
@@ -205,4 +226,130 @@ fn periodic_probe_delays_no_verdict() {
         node.disconnect();
         assert_eq!(node.run(1_000, |_| Refused), [(1, 300)], "{millis}");
     }
+}
+
+#[test]
+fn broker_whose_proxy_exits_is_not_reported_while_another_port_may_serve() {
+    for outcome in [Accepted, StillConnected, Unknown] {
+        for port in [ports(Refused, outcome), ports(outcome, Refused)] {
+            let mut node = Node::serving(|_| Accepted);
+            node.disconnect();
+            assert_eq!(node.run(30_000, port), [], "{outcome:?}");
+        }
+    }
+}
+
+#[test]
+fn outage_of_a_proxy_hides_no_later_crash() {
+    let mut node = Node::serving(|_| Accepted);
+    node.disconnect();
+    assert_eq!(node.run(8_000, ports(Refused, Accepted)), []);
+    node.detector.record_request(BROKER, 0, node.now);
+    node.run(6_000, |_| Accepted);
+    node.disconnect();
+    assert_eq!(node.run(1_000, ports(Refused, Dropped)), [(1, 300)]);
+}
+
+#[test]
+fn port_that_has_only_just_opened_prevents_a_report() {
+    let mut node = Node::serving(ports(Accepted, Refused));
+    node.disconnect();
+    assert_eq!(node.run(30_000, ports(Refused, Accepted)), []);
+}
+
+#[test]
+fn port_that_accepted_long_ago_must_still_refuse() {
+    let mut node = Node::serving(|_| Accepted);
+    node.run(60_000, ports(Accepted, Unknown));
+    assert!(node.is_unwatched());
+    node.disconnect();
+    assert_eq!(node.run(5_000, ports(Refused, Unknown)), []);
+}
+
+#[test]
+fn port_that_has_never_responded_delays_no_report() {
+    let mut node = Node::serving(ports(Accepted, Unknown));
+    node.disconnect();
+    node.now += RECONNECT_TIME;
+    let locate = |session, ip| addresses(session, ip, None);
+    let probes = node.detector.start_probes(true, locate, node.now);
+    let probe = probes.iter().find(|probe| probe.address.port() == 9_092);
+    let (probe, now) = (*probe.unwrap(), node.now);
+    assert!(node.detector.finish_probe(probe, Refused, now));
+}
+
+#[test]
+fn load_balancer_that_drops_connections_is_no_evidence_but_hides_no_crash() {
+    for (port, crashes) in [(ports(Dropped, Dropped), 0), (ports(Dropped, Refused), 1)] {
+        let mut node = Node::serving(|_| Accepted);
+        node.disconnect();
+        assert_eq!(node.run(30_000, port).len(), crashes);
+    }
+}
+
+#[test]
+fn shared_ingress_hides_no_crash() {
+    let mut node = Node::serving(|_| Accepted);
+    node.own_port = Some(9_094);
+    node.detector.record_request(BrokerId(2), 1, node.now);
+    node.detector.locate(session(2, 9), IP);
+    node.run(20_000, |_| Accepted);
+    assert_eq!(node.detector.unwatched(node.now), [BrokerId(2)].into());
+    node.disconnect();
+    let port = |port| if port == 9_094 { Refused } else { Accepted };
+    assert_eq!(node.run(1_000, port), [(1, 300)]);
+}
+
+#[test]
+fn unreachable_broker_is_unwatched_once_it_has_had_time_to_start() {
+    for outcome in [Refused, Dropped, Unknown] {
+        let mut node = Node::serving(|_| outcome);
+        assert!(!node.is_unwatched());
+        node.run(4_000, |_| outcome);
+        assert!(node.is_unwatched());
+        node.run(11_000, ports(Accepted, outcome));
+        assert!(!node.is_unwatched());
+    }
+}
+
+#[test]
+fn broker_is_not_unwatched_after_a_brief_failure_a_pause_of_this_node_or_its_own_death() {
+    let mut node = Node::serving(|_| Accepted);
+    node.run(9_000, |_| Unknown);
+    assert!(!node.is_unwatched());
+    node.run(2_000, |_| Accepted);
+    node.now += Duration::from_mins(1);
+    assert!(!node.is_unwatched());
+    node.disconnect();
+    node.run(30_000, |_| Unknown);
+    assert!(!node.is_unwatched());
+}
+
+#[test]
+fn addresses_are_the_advertised_ones_and_the_source_of_the_heartbeats() {
+    let listener = |name: &str, host, port| Listener {
+        name: name.parse().unwrap(),
+        host: Host::parse(host).unwrap(),
+        port,
+        security_protocol: "PLAINTEXT".parse().unwrap(),
+    };
+    let (mut cluster, mut broker) = (serving(0), kafka_broker(1));
+    broker.listeners = vec![listener("A", "192.0.2.2", 1), listener("B", "127.0.0.2", 2)];
+    cluster.expect(Command::RegisterBroker(broker));
+    let list = |image: &Image, source: IpAddr| {
+        let current = session(1, image.broker(BROKER).unwrap().epoch.0);
+        let resolve = |host: &Host| vec![host.as_str().parse().unwrap()];
+        let found = addresses_of(image, current, source, resolve);
+        Vec::from_iter(found.iter().map(ToString::to_string)).join(" ")
+    };
+    assert_eq!(list(&cluster.image, IP), "");
+    cluster.unfence(1);
+    assert_eq!(
+        list(&cluster.image, IP),
+        "192.0.2.1:1 192.0.2.1:2 192.0.2.2:1"
+    );
+    assert_eq!(
+        list(&cluster.image, Ipv4Addr::LOCALHOST.into()),
+        "127.0.0.1:1 127.0.0.1:2 127.0.0.2:2 192.0.2.2:1"
+    );
 }

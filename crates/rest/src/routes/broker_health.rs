@@ -68,6 +68,7 @@ pub(super) fn assess(
 ) -> BrokerHealth {
     // A borrow blocks the controller's updates, so it must not last for the whole assessment.
     let suspects = app.health.findings.borrow().clone();
+    let unwatched = app.health.unwatched_brokers.borrow().clone();
     let token_keys = app.health.broker_token_keys.borrow().clone();
     let copies = app.brokers.latest_copies();
     let status = app.handle.status();
@@ -85,6 +86,7 @@ pub(super) fn assess(
         shortfalls: copies.shortfalls(image),
         sizes: copies.sizes,
         suspects,
+        unwatched,
         jobs,
     })
 }

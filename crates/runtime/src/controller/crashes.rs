@@ -1,16 +1,18 @@
 //! Runs the probes of the [`CrashDetector`], and reports crashes to the driver, which fences them.
 
-use std::io::ErrorKind;
+mod connections;
+mod names;
+
 use std::net::IpAddr;
 use std::time::Duration;
 
-use dmq_controller::crashes::{CrashDetector, Probe, ProbeOutcome, ports_of};
+use dmq_controller::crashes::{CrashDetector, Probe, ProbeOutcome, addresses_of};
 use dmq_metadata::{BrokerEpoch, BrokerId, BrokerSession};
 use dmq_replica::DriverInput;
-use tokio::net::TcpStream;
-use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::{MissedTickBehavior, interval};
 
+use self::connections::Connections;
+use self::names::Names;
 use super::{Controller, Tenure};
 use crate::brokers::uptime;
 use crate::config::KafkaEndpoint;
@@ -18,7 +20,6 @@ use crate::health::BrokerAddress;
 
 /// Half of the time in which the driver gathers crashes.
 const TICK: Duration = Duration::from_millis(50);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs forever. A follower probes too, so that it can trust a refusal as soon as it leads.
 pub(super) async fn run(controller: Controller, endpoint: KafkaEndpoint) {
@@ -27,12 +28,12 @@ pub(super) async fn run(controller: Controller, endpoint: KafkaEndpoint) {
         host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
     let addresses = &controller.health.broker_addresses;
     let mut reported = addresses.subscribe();
-    let mut probes = JoinSet::new();
+    let (mut connections, mut names) = (Connections::default(), Names::default());
     let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            Some(Ok((probe, outcome))) = probes.join_next() => finish(&controller, probe, outcome),
+            Some((probe, outcome)) = connections.next_outcome() => finish(&controller, probe, outcome),
             _ = ticks.tick() => {
                 let is_active = Tenure::current(&controller.handle).is_some();
                 let view = controller.handle.view();
@@ -42,9 +43,17 @@ pub(super) async fn run(controller: Controller, endpoint: KafkaEndpoint) {
                 } else if reported.has_changed().unwrap_or(false) {
                     adopt(&mut detector, &reported.borrow_and_update());
                 }
-                let ports = |session| ports_of(&view.image, session);
-                let due = detector.start_probes(is_active, ports, uptime());
-                probes.extend(due.into_iter().map(connect));
+                let now = uptime();
+                names.refresh(now);
+                let locate = |session, source| {
+                    addresses_of(&view.image, session, source, |host| names.resolve(host, now))
+                };
+                for probe in detector.start_probes(is_active, locate, now) {
+                    connections.start(probe);
+                }
+                connections.retain(|session, address| detector.has_reached(session, address));
+                let unwatched = is_active.then(|| detector.unwatched(now));
+                controller.health.unwatched_brokers.send_replace(unwatched.unwrap_or_default());
             }
         }
     }
@@ -53,7 +62,7 @@ pub(super) async fn run(controller: Controller, endpoint: KafkaEndpoint) {
 fn finish(controller: &Controller, probe: Probe, outcome: ProbeOutcome) {
     // The lock keeps the report ahead of any heartbeat on a new connection.
     let mut detector = controller.activity.crashes();
-    if outcome == ProbeOutcome::Accepted && !detector.has_reached(probe.session) {
+    if outcome == ProbeOutcome::Accepted && !detector.has_reached(probe.session, probe.address) {
         let BrokerSession { broker_id, epoch } = probe.session;
         let address = probe.address;
         tracing::info!(broker = broker_id.0, epoch = epoch.0, %address, "watching a Kafka broker for crashes");
@@ -85,16 +94,4 @@ fn adopt(detector: &mut CrashDetector, addresses: &[BrokerAddress]) {
         };
         detector.locate(session, address.ip);
     }
-}
-
-/// Sends no data, so that the broker logs nothing above the debug level.
-async fn connect(probe: Probe) -> (Probe, ProbeOutcome) {
-    let outcome = match timeout(CONNECT_TIMEOUT, TcpStream::connect(probe.address)).await {
-        Ok(Ok(_)) => ProbeOutcome::Accepted,
-        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => ProbeOutcome::Refused,
-        Ok(Err(_)) | Err(_) => ProbeOutcome::Unknown,
-    };
-    let (broker, address) = (probe.session.broker_id.0, probe.address);
-    tracing::debug!(broker, %address, ?outcome, "probed a Kafka broker");
-    (probe, outcome)
 }

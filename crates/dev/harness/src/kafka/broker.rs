@@ -78,6 +78,15 @@ impl Broker {
         self.server.unset(key);
     }
 
+    /// Makes the broker resolve names only with this text of a hosts file, for subsequent starts.
+    pub fn set_hosts(&mut self, hosts: &str) -> anyhow::Result<()> {
+        let path = self.server.dir.join("hosts");
+        fs::write(&path, hosts)?;
+        let option = format!("-Djdk.net.hosts.file={}", path.display());
+        self.server.java_options.push(option);
+        Ok(())
+    }
+
     /// Sets the cluster ID with which log directories are formatted.
     pub fn set_cluster_id(&mut self, id: &str) {
         id.clone_into(&mut self.server.cluster_id);

@@ -30,6 +30,7 @@ pub(super) struct Server {
     pub(super) has_started: bool,
     pub(super) tolerates_publishing_faults: bool,
     pub(super) injector: Option<Injector>,
+    pub(super) java_options: Vec<String>,
 }
 
 impl Server {
@@ -51,6 +52,7 @@ impl Server {
             has_started: false,
             tolerates_publishing_faults: false,
             injector: None,
+            java_options: Vec::new(),
         })
     }
 
@@ -101,6 +103,7 @@ impl Server {
         ensure!(self.process.is_none(), "{} is already running", self.name);
         self.check()?;
         let mut command = self.distribution.java();
+        command.args(&self.java_options);
         command.arg("kafka.Kafka").arg(self.write_properties()?);
         if let Some(injector) = &self.injector {
             injector.attach(&mut command);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_controller::balancer::{self, Balancer};
-use dmq_controller::crashes::{ConnectionId, CrashDetector, ProbeOutcome, ports_of};
+use dmq_controller::crashes::{ConnectionId, CrashDetector, ProbeOutcome, addresses_of};
 use dmq_controller::elections::{
     ConnectionSettings, Elections, Found, Questions, RoundPlan, SHORT_WAIT,
 };
@@ -156,9 +156,12 @@ impl Controller {
         around: &Surroundings<'_>,
     ) -> Result<Vec<BrokerSession>, Violation> {
         let LocalState { now, image, .. } = around.local;
-        let ports = |session| ports_of(image, session);
+        let addresses = |session, ip| addresses_of(image, session, ip, |_| Vec::new());
         let mut crashed = Vec::new();
-        for probe in self.crashes.start_probes(self.tenure.is_some(), ports, now) {
+        for probe in self
+            .crashes
+            .start_probes(self.tenure.is_some(), addresses, now)
+        {
             let id = probe.session.broker_id;
             let broker = &around.cluster.brokers[&id];
             let outcome = match broker.health {
