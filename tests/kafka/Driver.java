@@ -559,8 +559,7 @@ public class Driver {
                 String list = "reassign.ReassignPartitionsCommand " + target + " --list";
                 check(tool(list).contains(name), "the tool does not list the reassignment");
                 client.alterPartitionReassignments(Map.of(partition, Optional.empty())).all().get();
-                // The added replica is dropped after a heartbeat from the one that stays.
-                await("whether the tool lists it", false, () -> tool(list).contains(name));
+                check(!tool(list).contains(name), "the tool lists a cancelled reassignment");
                 checkFails(client.alterPartitionReassignments(Map.of(partition, Optional.empty()))
                     .all(), NoReassignmentInProgressException.class);
             }

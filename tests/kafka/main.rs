@@ -2,6 +2,7 @@
 
 mod access;
 mod brokers;
+mod cancel;
 mod certificates;
 mod clients;
 mod cluster;

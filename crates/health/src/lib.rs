@@ -107,7 +107,7 @@ fn count(image: &Image, counts: StateCounts) -> BrokerHealth {
     }
     let stuck = image
         .moving_partitions()
-        .filter(|it| awaited_brokers(image, it).next().is_some());
+        .filter(|row| !row.has_cancelled_move() && awaited_brokers(image, row).next().is_some());
     health.stuck_reassignments = stuck.count() as u64;
     health.offline_partitions = counts.offline.into();
     health.under_min_isr_partitions = counts.under_min_isr.into();

@@ -106,6 +106,14 @@ impl Partition {
         reassignment.map_or(&self.replicas, |reassignment| &reassignment.original)
     }
 
+    /// Whether the reassignment has returned to the original replicas, and only has those that it
+    /// added left to drop. Lists of moves omit it, because Kafka's tool starts no move beside another.
+    pub fn has_cancelled_move(&self) -> bool {
+        self.reassignment.as_ref().is_some_and(|moving| {
+            moving.target.len() == moving.original.len() && moving.adding().is_empty()
+        })
+    }
+
     /// Returns the preferred leader, which is the first replica.
     pub fn preferred_leader(&self) -> Option<BrokerId> {
         self.replicas.first().copied()

@@ -12,6 +12,9 @@ use crate::image::Image;
 use crate::longest_log;
 use crate::partition::{LeaderRecovery, Partition, Reassignment, without};
 
+/// A cancelled move keeps an added replica rather than leave fewer copies than this in sync.
+const COPIES_AFTER_CANCEL: usize = 2;
+
 /// Returns the partition with the given replicas, dropping all others from the ISR. If the leader
 /// is dropped, the first remaining ISR member replaces it.
 pub(crate) fn on_replicas(
@@ -104,13 +107,16 @@ fn has_recovered(image: &Image, partition: &Partition) -> bool {
 
 /// Returns the partition on its target replicas, or `None` if they are not ready. The leader must
 /// have recovered, every new replica must be in sync, and the remaining replicas must satisfy
-/// `min.insync.replicas`. From level 6, the ISR must also not shrink below the size of the target.
+/// `min.insync.replicas`. From level 6, the ISR must also not shrink below the size of the target,
+/// except that from level 11 a cancel may give up the copies that the move had gained.
 fn on_target(image: &Image, partition: &Partition) -> Option<Partition> {
     let reassignment = partition.reassignment.as_ref()?;
     let is_in_sync = |broker: &&BrokerId| partition.is_in_sync(**broker);
     let target = &reassignment.target;
     let mut needed = image.min_insync_replicas(partition.topic_id) as usize;
-    if image.feature_level() >= FeatureLevel::DATA_PROTECTION {
+    if image.feature_level() >= FeatureLevel::PROMPT_CANCELS && partition.has_cancelled_move() {
+        needed = needed.max(partition.isr.len().min(COPIES_AFTER_CANCEL));
+    } else if image.feature_level() >= FeatureLevel::DATA_PROTECTION {
         needed = needed.max(partition.isr.len());
     }
     let is_ready = partition.leader.is_some()

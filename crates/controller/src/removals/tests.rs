@@ -107,6 +107,38 @@ fn replica_cannot_confirm_its_own_removal() {
 }
 
 #[test]
+fn cancelled_move_drops_its_copy_without_waiting_for_every_original_replica() {
+    for (level, replicas) in [
+        (FeatureLevel::CONFIRMED_REMOVALS, &[1, 2, 3, 4][..]),
+        (FeatureLevel::PROMPT_CANCELS, &[1, 2, 3]),
+    ] {
+        let mut scene = Scene::at(level, true);
+        scene.node.cluster.fence(3);
+        scene.node.cluster.expect(reassign("t", 0, &[1, 4, 3]));
+        scene.node.cluster.set_isr("t", 0, &[1, 2, 4]);
+        scene.node.cluster.expect(reassign("t", 0, &[]));
+        assert_eq!(scene.heartbeat(4, scene.end()), [1, 2, 3, 4]);
+        assert_eq!(scene.heartbeat(2, scene.end()), replicas);
+    }
+}
+
+#[test]
+fn cancelled_move_keeps_its_copy_while_the_minimum_or_a_second_copy_depends_on_it() {
+    for (minimum, down) in [("1", &[2, 3][..]), ("2", &[2, 3]), ("3", &[3])] {
+        let mut scene = Scene::at(FeatureLevel::MAX, true);
+        let cluster = &mut scene.node.cluster;
+        cluster.expect(set("t", MIN_INSYNC_REPLICAS, minimum));
+        cluster.fence(3);
+        cluster.expect(reassign("t", 0, &[1, 4, 3]));
+        cluster.set_isr("t", 0, &[1, 2, 4]);
+        cluster.expect(Command::FenceBrokers(cluster.sessions(down)));
+        cluster.expect(reassign("t", 0, &[]));
+        assert!(cluster.partition("t", 0).has_cancelled_move());
+        assert_eq!(scene.heartbeat(1, scene.end()), [1, 2, 3, 4], "{minimum}");
+    }
+}
+
+#[test]
 fn cancelled_copy_stops_although_the_other_replicas_are_down() {
     let mut scene = Scene::moving_to(&[4, 2, 3]);
     scene.node.cluster.fence(2);

@@ -145,7 +145,7 @@ pub(crate) async fn list(
     connection: &Connection,
     query: &str,
 ) -> anyhow::Result<Vec<PartitionStatus>> {
-    pages(connection, query, Freshness::AsRequested).await
+    pages(connection, "/partitions", query, Freshness::AsRequested).await
 }
 
 /// Like [`list`], but linearizable even with `--local`, for reads that lead to a write.
@@ -153,16 +153,22 @@ pub(crate) async fn list_latest(
     connection: &Connection,
     query: &str,
 ) -> anyhow::Result<Vec<PartitionStatus>> {
-    pages(connection, query, Freshness::Latest).await
+    pages(connection, "/partitions", query, Freshness::Latest).await
+}
+
+/// Lists the partitions whose move has neither ended nor been cancelled.
+pub(crate) async fn list_moving(connection: &Connection) -> anyhow::Result<Vec<PartitionStatus>> {
+    pages(connection, "/reassignments", "", Freshness::AsRequested).await
 }
 
 async fn pages(
     connection: &Connection,
+    route: &str,
     query: &str,
     freshness: Freshness,
 ) -> anyhow::Result<Vec<PartitionStatus>> {
     let separator = if query.is_empty() { "" } else { "&" };
-    let path = format!("/partitions?limit=10000{separator}{query}");
+    let path = format!("{route}?limit=10000{separator}{query}");
     let mut partitions = Vec::new();
     let take = |page: PartitionStatusList| {
         partitions.extend(page.partitions);

@@ -75,12 +75,27 @@ fn operation(
         target: target.clone().unwrap_or_default(),
     };
     alter.check_for(image)?;
+    if target.is_none() {
+        check_not_cancelled(find_partition(image, topic, index)?)?;
+    }
     let operation = batch::checked(Operation::AlterReassignment(alter))?;
     check_open_directories(image, target.as_deref().unwrap_or_default())?;
     if let Some(target) = target.filter(|_| !may_resize) {
         check_same_size(image, find_partition(image, topic, index)?, &target)?;
     }
     Ok(operation)
+}
+
+/// Responds as for a move that has ended, because a cancelled one is not listed.
+fn check_not_cancelled(row: &Partition) -> Result<(), Failure> {
+    if row.has_cancelled_move() {
+        let message = "the partition's reassignment is already cancelled";
+        return Err(Failure::new(
+            ResponseError::NoReassignmentInProgress,
+            message,
+        ));
+    }
+    Ok(())
 }
 
 /// Kafka's tools expect this even for a broker that already has the replica. Jobs are exempt,
@@ -151,6 +166,7 @@ fn ongoing(
     } else {
         rows.extend(image.moving_partitions().map(|row| &**row));
     }
+    rows.retain(|row| !row.has_cancelled_move());
     let mut by_topic: BTreeMap<&str, Vec<OngoingPartitionReassignment>> = BTreeMap::new();
     for row in rows {
         if let (Some(topic), Some(moving)) = (image.topic_by_id(row.topic_id), &row.reassignment) {

@@ -89,6 +89,14 @@ async fn list_partitions(
     State(app): State<App>,
     Params(query): Params<PartitionStatusQuery>,
 ) -> Result<Response, ApiError> {
+    list(app, query, |_| true).await
+}
+
+async fn list(
+    app: App,
+    query: PartitionStatusQuery,
+    is_listed: fn(&Partition) -> bool,
+) -> Result<Response, ApiError> {
     let limit = page_length(query.limit, PARTITIONS_MAX)?;
     let after = query.after.as_deref().map(position).transpose()?;
     let only = query.topic.as_deref().map(topic_name).transpose()?;
@@ -98,25 +106,32 @@ async fn list_partitions(
         .view(&app.handle, freshness, query.pin, query.at_index)
         .await?;
     scan(view, move |image| {
-        page(image, &query, only.as_ref(), after.as_ref(), limit)
+        page(
+            image,
+            &query,
+            is_listed,
+            only.as_ref(),
+            after.as_ref(),
+            limit,
+        )
     })
     .await
 }
 
 /// Lists partitions that are being reassigned.
 ///
-/// Equivalent to `GET /partitions?reassigning=true`.
+/// Like `GET /partitions?reassigning=true`, but without the moves that have been cancelled.
 #[utoipa::path(
     get, path = "/reassignments", tag = "partitions", operation_id = "listReassignments",
     params(PartitionStatusQuery),
     responses((status = 200, description = "A page of partitions", body = PartitionStatusList), StateNotRetained, ReadErrors)
 )]
 async fn list_reassignments(
-    app: State<App>,
+    State(app): State<App>,
     Params(mut query): Params<PartitionStatusQuery>,
 ) -> Result<Response, ApiError> {
     query.reassigning = Some(true);
-    list_partitions(app, Params(query)).await
+    list(app, query, |partition| !partition.has_cancelled_move()).await
 }
 
 /// Builds the response on a blocking thread, so that the scan does not delay broker heartbeats.
@@ -220,6 +235,7 @@ fn replica_ranges(image: &Image, prefix: &str) -> ReplicaRanges {
 fn page(
     image: &Image,
     query: &PartitionStatusQuery,
+    is_listed: fn(&Partition) -> bool,
     only: Option<&TopicName>,
     after: Option<&(TopicName, u32)>,
     limit: usize,
@@ -243,6 +259,7 @@ fn page(
         image
             .partitions_of(topic.id)
             .filter(move |row| Some(row.partition_id.0) > last && is_wanted(row, min_insync, query))
+            .filter(move |row| is_listed(row))
             .map(move |row| partition_status(&topic.name, row, min_insync))
     });
     let partitions: Vec<_> = matching.by_ref().take(limit).collect();

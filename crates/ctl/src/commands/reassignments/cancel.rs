@@ -95,7 +95,7 @@ impl Cancel {
         }
         if is_reverting {
             print_stderr(
-                "Some partitions keep a new replica until their original ones are in sync. Run \
+                "Some partitions keep a new replica until enough original ones are in sync. Run \
                  `reassignments wait` to wait for that.",
             );
         }

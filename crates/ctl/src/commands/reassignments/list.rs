@@ -27,7 +27,7 @@ struct Row {
 }
 
 pub(super) async fn run(connection: &Connection, format: Format) -> anyhow::Result<()> {
-    let moving = partitions::list(connection, "reassigning=true").await?;
+    let moving = partitions::list_moving(connection).await?;
     // The list must also work during an upgrade.
     let reported = connection
         .read::<Progress>("/reassignments/progress?all=true")
@@ -45,6 +45,13 @@ pub(super) async fn run(connection: &Connection, format: Format) -> anyhow::Resu
             let count = counted(progress.moving_partitions, "move");
             print_stderr(&format!("{count} in progress; copied {text}"));
         }
+    }
+    if rows.is_empty() && progress.moving_partitions > 0 {
+        print_stderr(&format!(
+            "{} may still have an added replica, until enough original ones are in sync. Run \
+             `reassignments wait` to wait for that.",
+            counted(progress.moving_partitions, "cancelled move")
+        ));
     }
     // The table has the other waits.
     for wait in &progress.waiting_for {
