@@ -22,8 +22,6 @@ spec:
   # a ConfigMap and a Secret, both called meta-kafka.
   kafka: {}
   config:
-    # Gives new topics three replicas. It is the controller that applies this default.
-    kafka.initial-replication-factor: "3"
     # The controller would find this listener by itself. Naming it makes an election after an outage
     # wait for a broker whose DNS record is stale.
     # The protocol would otherwise be SSL, like that of the controller listener.

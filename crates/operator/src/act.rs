@@ -61,6 +61,7 @@ impl<'a> Actor<'a> {
             .with_size(observation.size)
             .with_forwarding(observation.all_forward)
             .with_default_requests(observation.default_requests)
+            .with_default_replication(observation.default_replication)
             .with_protection(crate::plan::protection(observed));
         Self {
             context,

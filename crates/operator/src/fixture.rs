@@ -200,6 +200,7 @@ pub(crate) fn observation(ready: [bool; 3]) -> Observation {
         mounted: std::collections::BTreeSet::new(),
         lost_restart_annotation: None,
         default_requests: false,
+        default_replication: false,
         all_forward: false,
         token: None,
         secrets: crate::observe::Secrets::default(),

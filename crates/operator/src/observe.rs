@@ -65,6 +65,8 @@ pub struct Observation {
     pub all_forward: bool,
     /// Whether the containers get default resource requests.
     pub default_requests: bool,
+    /// Whether Kafka's topics get three replicas by default.
+    pub default_replication: bool,
     /// The operator's admin token, if it exists.
     pub token: Option<Token>,
     /// TLS and account Secrets.
@@ -177,6 +179,7 @@ pub async fn observe(
         .with_size(observation.size)
         .with_forwarding(observation.all_forward)
         .with_default_requests(observation.default_requests)
+        .with_default_replication(observation.default_replication)
         .with_protection(plan::protection(&observation.state));
     record_applied(&mut observation, &desired);
     observation.state.needs_retention = observation.needs_retention(&desired);
@@ -249,6 +252,12 @@ fn partial_observation(
         claims: retained_claims(first.claims, &observed),
         all_forward: false,
         default_requests: desired::has_default_requests(first.identity.as_ref(), set, &first.pods),
+        default_replication: desired::has_default_replication(
+            &observed.cluster,
+            first.identity.as_ref(),
+            set,
+            &first.pods,
+        ),
         state: observed,
         resources: first.resources,
         token: first.token,

@@ -22,6 +22,8 @@ const CLUSTER_UID: &str = "clusterUid";
 const CLUSTER_DOMAIN: &str = "clusterDomain";
 /// Key that is present if the quorum's containers get default resource requests.
 pub(super) const DEFAULT_REQUESTS: &str = "defaultRequests";
+/// Key that is present if the quorum gives Kafka's topics three replicas by default.
+pub(super) const DEFAULT_REPLICATION: &str = "defaultReplication";
 /// Key for the ordinal of the pod whose volume a forced recovery started from.
 const SURVIVOR: &str = "survivor";
 /// Key for the UIDs of the other members' log PVCs.
@@ -53,10 +55,13 @@ impl Desired<'_> {
         let data = data.map(|(key, value)| (key.to_owned(), value.to_owned()));
         let backup = self.cluster.restore_from();
         let backup = backup.map(|from| (RESTORED_FROM.to_owned(), json!(from).to_string()));
-        let requests = self
-            .default_requests
-            .then(|| (DEFAULT_REQUESTS.to_owned(), "true".to_owned()));
-        let data = data.into_iter().chain(backup).chain(requests).collect();
+        let defaults = [
+            self.default_requests.then_some(DEFAULT_REQUESTS),
+            self.default_replication.then_some(DEFAULT_REPLICATION),
+        ];
+        let defaults = defaults.into_iter().flatten();
+        let defaults = defaults.map(|key| (key.to_owned(), "true".to_owned()));
+        let data = data.into_iter().chain(backup).chain(defaults).collect();
         self.immutable(names::identity(self.name()), data)
     }
 

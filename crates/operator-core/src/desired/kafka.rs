@@ -52,6 +52,8 @@ impl<'a> Desired<'a> {
             ),
             (table::KAFKA_SASL_MECHANISMS, mechanisms.join(",")),
         ];
+        let factor = self.default_replication_factor().map(str::to_owned);
+        settings.extend(factor.map(|factor| (table::KAFKA_INITIAL_REPLICATION_FACTOR, factor)));
         let given = spec_config::all().filter(|it| is_for_kafka(it.path));
         settings.extend(given.filter_map(|it| Some((*it, self.node_value(it)?))));
         settings.extend(broker_connection::settings(self.cluster));
@@ -108,9 +110,13 @@ impl<'a> Desired<'a> {
         let servers = self.bootstrap_servers(kafka.port);
         let name = table::KAFKA_LISTENER_NAME;
         let name = self.given(&name).unwrap_or(name.default);
+        let factor = self.default_replication_factor();
         let data = [
             (key::KAFKA_CLUSTER_ID, cluster_id.to_owned()),
-            (key::KAFKA_PROPERTIES, properties(kafka, name, &servers)),
+            (
+                key::KAFKA_PROPERTIES,
+                properties(kafka, name, &servers, factor),
+            ),
             (key::KAFKA_BOOTSTRAP_SERVERS, servers),
         ];
         Some(ConfigMap {
@@ -144,7 +150,7 @@ pub(super) fn is_for_kafka(key: &str) -> bool {
 
 /// Renders `broker.properties`. The TLS configs have the listener's prefix, so that they leave the
 /// broker's other listeners alone.
-fn properties(kafka: &Kafka, listener: &str, servers: &str) -> String {
+fn properties(kafka: &Kafka, listener: &str, servers: &str, factor: Option<&str>) -> String {
     let mut lines = vec![
         format!("controller.listener.names={listener}\n"),
         format!("{}={servers}\n", key::KAFKA_BOOTSTRAP_SERVERS),
@@ -153,6 +159,8 @@ fn properties(kafka: &Kafka, listener: &str, servers: &str) -> String {
          min.insync.replicas=2\n"
             .to_owned(),
     ];
+    // A broker can use its own value for the topics that it creates automatically.
+    lines.extend(factor.map(|factor| format!("default.replication.factor={factor}\n")));
     if kafka.has_tls() {
         for (store, file) in [
             ("keystore", key::KEYSTORE),

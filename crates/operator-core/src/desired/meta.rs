@@ -50,6 +50,7 @@ pub struct Desired<'a> {
     /// Whether every node can forward requests to the controller.
     pub(super) all_forward: bool,
     pub(super) default_requests: bool,
+    pub(super) default_replication: bool,
     pub(super) protection: Protection,
 }
 
@@ -69,6 +70,7 @@ impl<'a> Desired<'a> {
             size: Size::of_voters(cluster.spec.replicas),
             all_forward: false,
             default_requests: false,
+            default_replication: false,
             protection: Protection::default(),
         }
     }
@@ -103,6 +105,15 @@ impl<'a> Desired<'a> {
     pub fn with_default_requests(self, default_requests: bool) -> Self {
         Self {
             default_requests,
+            ..self
+        }
+    }
+
+    /// Sets whether topics get three replicas by default; see [`super::has_default_replication`].
+    #[must_use]
+    pub fn with_default_replication(self, default_replication: bool) -> Self {
+        Self {
+            default_replication,
             ..self
         }
     }

@@ -8,6 +8,7 @@ mod create_once;
 mod golden;
 mod java;
 mod kafka;
+mod replication;
 mod requests;
 mod restore;
 mod retention;
