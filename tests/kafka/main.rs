@@ -1,6 +1,7 @@
 //! Apache Kafka's brokers, clients and tools on a real quorum.
 
 mod access;
+mod broker_min_isr;
 mod brokers;
 mod cancel;
 mod certificates;

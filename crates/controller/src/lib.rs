@@ -7,6 +7,7 @@
 
 pub mod backoff;
 pub mod balancer;
+pub mod broker_min_isr;
 pub mod coordinators;
 pub mod crashes;
 pub mod elections;

@@ -1,6 +1,7 @@
 //! The verdict on the cluster: what is a problem, a warning or a note. Clients display it, and have
 //! no rules of their own.
 
+mod broker_min_isr;
 mod certificates;
 mod crashes;
 mod elections;
@@ -51,6 +52,8 @@ pub struct HealthObservations<'a> {
     pub stale_brokers: BTreeSet<BrokerId>,
     /// `None` if this node has no secret key for delegation tokens.
     pub token_keys: Option<tokens::BrokerKeys>,
+    /// The brokers that do not let the controller read their `min.insync.replicas`.
+    pub configs_denied: BTreeSet<BrokerId>,
     pub sizes: Snapshot,
     /// The brokers that look sick, but are not quarantined.
     pub suspects: Vec<stalls::Finding>,
@@ -67,6 +70,7 @@ pub fn assess_brokers(seen: &HealthObservations<'_>) -> BrokerHealth {
     let mut health = count(image, seen.counts).with_problems();
     stale_brokers::assess(&mut health, &seen.stale_brokers);
     lowerings::report(image, &mut health);
+    broker_min_isr::assess(&mut health, image, &seen.configs_denied);
     certificates::assess(&mut health, image, &seen.certificates, seen.now);
     tokens::assess(&mut health, image, seen.token_keys.as_ref());
     let expects_sizes = seen.connection.state == ConnectionState::On;

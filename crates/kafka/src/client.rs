@@ -1,5 +1,5 @@
 //! The controller as a client of a broker: the choice of a listener, the opening of a connection,
-//! sizes, log ends, producers and the key of delegation tokens.
+//! sizes, log ends, producers, the minimum ISR and the key of delegation tokens.
 //!
 //! A connection carries one request at a time. Responses are untrusted, so they are read field by
 //! field, and no allocation depends on a declared length.
@@ -9,6 +9,7 @@ pub mod discovery;
 mod identity;
 pub mod log_dirs;
 pub mod log_ends;
+pub mod min_isr;
 mod opening;
 pub mod producers;
 #[cfg(test)]

@@ -30,7 +30,7 @@ pub struct Envelope {
     pub evidence: ::prost::alloc::vec::Vec<Evidence>,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 62, 63, 64, 75"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 62, 63, 64, 75, 68"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -134,6 +134,8 @@ pub mod envelope {
         RemoveExpiredTokens(super::RemoveExpiredTokens),
         #[prost(message, tag = "75")]
         TransferLeaders(super::TransferLeaders),
+        #[prost(message, tag = "68")]
+        SetBrokerMinIsr(super::SetBrokerMinIsr),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -672,6 +674,15 @@ pub struct CordonDirectories {
     pub epoch: u64,
     #[prost(bytes = "vec", repeated, tag = "3")]
     pub directories: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetBrokerMinIsr {
+    #[prost(uint32, tag = "1")]
+    pub broker_id: u32,
+    #[prost(uint64, tag = "2")]
+    pub epoch: u64,
+    #[prost(uint32, tag = "3")]
+    pub minimum: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AlterAcls {

@@ -33,6 +33,7 @@ mod override_configs;
 mod record_event;
 mod register_broker;
 mod register_controller;
+mod set_broker_min_isr;
 mod set_ceilings;
 mod set_cordon;
 mod set_feature_level;
@@ -79,6 +80,7 @@ pub use self::override_configs::OverrideConfigs;
 pub use self::record_event::RecordEvent;
 pub use self::register_broker::RegisterBroker;
 pub use self::register_controller::RegisterController;
+pub use self::set_broker_min_isr::SetBrokerMinIsr;
 pub use self::set_ceilings::{ReplicaCeiling, SetCeilings};
 pub use self::set_cordon::{DemoteBroker, SetCordon};
 pub use self::set_flags::SetFlags;
@@ -197,6 +199,8 @@ table::commands! { context:
     REMOVE_EXPIRED_TOKENS since 10: RemoveExpiredTokens(remove: RemoveExpiredTokens) => Ok(remove.decide(context));
     /// Pauses the partitions that a safe quarantine has left to a broker, or ends their pauses.
     TRANSFER_LEADERS since 11: TransferLeaders(transfer: TransferLeaders) => Ok(transfer.decide(context));
+    /// Stores that a Kafka broker uses a lower `min.insync.replicas` than the cluster, or no longer does.
+    SET_BROKER_MIN_ISR since 11: SetBrokerMinIsr(set: SetBrokerMinIsr) => set.decide(context);
 }
 
 impl Command {

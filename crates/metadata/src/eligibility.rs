@@ -37,7 +37,7 @@ pub(crate) fn candidates(partition: &Partition) -> Option<Box<Eligible>> {
 /// Filters `row.eligible` down to what is valid for the row's replicas, ISR and leader.
 pub(crate) fn narrow(image: &Image, row: &Partition) -> Option<Box<Eligible>> {
     let candidates = row.eligible.as_ref()?;
-    if row.isr.len() >= minimum_isr(image, row)
+    if row.isr.len() >= leaders_minimum_isr(image, row)
         || (row.leader.is_some() && !has_capable_brokers(image, row))
     {
         return None;
@@ -49,10 +49,20 @@ pub(crate) fn narrow(image: &Image, row: &Partition) -> Option<Box<Eligible>> {
     )
 }
 
-/// Returns the smallest ISR size at which the leader advances the high watermark.
+/// Returns the smallest ISR size at which a leader should advance the high watermark.
 pub fn minimum_isr(image: &Image, partition: &Partition) -> usize {
     let configured = image.min_insync_replicas(partition.topic_id) as usize;
     configured.min(partition.replicas.len())
+}
+
+/// Like [`minimum_isr`], but lower if the leader, or else the last one, is known to use a lower value.
+/// Any conclusion about which replicas have the committed records must use this.
+pub fn leaders_minimum_isr(image: &Image, partition: &Partition) -> usize {
+    let Some(leader) = partition.leader.or(partition.last_known_leader()) else {
+        return minimum_isr(image, partition);
+    };
+    let used = image.min_isr_on(leader, partition.topic_id) as usize;
+    used.min(partition.replicas.len())
 }
 
 /// Returns the partition with `broker` removed from the ISR and the eligible set. The last known

@@ -155,6 +155,8 @@ impl FeatureLevel {
     pub const UNLIMITED_WAIT: Self = Self(11);
     /// The level at which a replica is dropped only after one that stays has shown that it is alive.
     pub const CONFIRMED_REMOVALS: Self = Self(10);
+    /// The level that stores which Kafka brokers use a lower `min.insync.replicas` than the cluster.
+    pub const BROKER_MIN_ISR: Self = Self(11);
     /// The level at which a cancelled move does not wait for every original replica.
     pub const PROMPT_CANCELS: Self = Self(11);
     /// The level at which `apply` checks that an unclean election needs no request.

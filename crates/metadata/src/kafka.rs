@@ -6,6 +6,7 @@
 //! 6 freezes everything here, because all nodes must serve the same records at the same offsets.
 
 mod acls;
+pub(crate) mod broker_min_isr;
 pub(crate) mod configs;
 pub(crate) mod elections;
 pub(crate) mod features;
@@ -29,6 +30,7 @@ pub(crate) mod voters;
 pub use self::acls::{
     Acl, AclOperation, CLUSTER_RESOURCE, PatternType, Permission, ResourceType, acl_id,
 };
+pub use self::broker_min_isr::BrokerMinimums;
 pub use self::configs::{config_problems, property_value, property_value_at, topic_configs};
 pub use self::elections::{ElectionCounts, UncleanElections};
 pub use self::features::{FEATURES, FeatureRange, FeatureUpdate, KRAFT_VERSION, METADATA_VERSION};

@@ -91,7 +91,7 @@ pub use dedup::{DedupEntry, DedupKey, Fingerprint, Idempotency};
 pub use dedup_limits::KeyedWrite;
 pub use departures::Departure;
 pub use directories::Directories;
-pub use eligibility::minimum_isr;
+pub use eligibility::{leaders_minimum_isr, minimum_isr};
 pub use envelope::Envelope;
 pub use group::Group;
 pub use hash::row_hash;

@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use dmq_health::DeniedRights;
+use dmq_kafka::client::min_isr::{self, Reading};
 use dmq_kafka::client::tokens::BrokerKey;
 use dmq_kafka::tokens::TokenKey;
 use dmq_metadata::kafka::DelegationToken;
@@ -215,6 +216,15 @@ impl BrokerClient {
         let request = dmq_kafka::client::tokens::request(token).ok()?;
         let response = client.ask_once(broker, &request).await?;
         dmq_kafka::client::tokens::read(&response, key).ok()
+    }
+
+    /// Asks the broker for the `min.insync.replicas` that it uses.
+    pub(crate) async fn min_isr(&self, broker: &Broker) -> Reading {
+        let (Some(log_ends), Ok(request)) = (&self.log_ends, min_isr::request(broker.id)) else {
+            return Reading::Failed;
+        };
+        let response = log_ends.client.ask_once(broker, &request).await;
+        response.map_or(Reading::Failed, |response| min_isr::read(&response))
     }
 
     /// Counts the online brokers for which the latest request failed.

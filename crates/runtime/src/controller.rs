@@ -7,6 +7,7 @@
 mod activity;
 pub mod balancer;
 pub mod broker_configs;
+mod broker_min_isr;
 mod crashes;
 mod history;
 mod holds;
@@ -119,7 +120,11 @@ impl Controller {
         let interval = listener.tokens.check_interval;
         let remove = move |tenure| tokens::remove_expired(tenure, interval);
         tasks.push(clients.spawn(Tenure::each(handle(), remove)));
-        if let Some(interval) = config.brokers().map(|brokers| brokers.interval) {
+        let interval = config.brokers().map(|brokers| brokers.interval);
+        let controller = self.clone();
+        let check = move |tenure| broker_min_isr::run(controller.clone(), tenure, interval);
+        tasks.push(clients.spawn(Tenure::each(handle(), check)));
+        if let Some(interval) = interval {
             let controller = self.clone();
             let check = move |_| tokens::check_brokers(controller.clone(), interval);
             tasks.push(clients.spawn(Tenure::each(handle(), check)));

@@ -56,6 +56,8 @@ pub struct Health {
     pub findings: watch::Sender<Vec<Finding>>,
     /// Written by the controller's check of the brokers.
     pub broker_token_keys: watch::Sender<BrokerKeys>,
+    /// The brokers that deny the controller their configs, as of its last term.
+    pub configs_denied: watch::Sender<BTreeSet<BrokerId>>,
     /// The fingerprint of this node's secret key for delegation tokens.
     token_key: Option<u32>,
     observations: Mutex<Observations>,

@@ -14,7 +14,7 @@ const USER: &str = "dmq-controller";
 
 /// Returns the fix for a denial on the cluster. The denial shows that the cluster is not open, so
 /// these ACLs lock no client out.
-pub(super) fn grant_on_cluster() -> String {
+pub fn grant_on_cluster() -> String {
     format!(
         "allow the nodes' principal DESCRIBE_CONFIGS and DESCRIBE on the cluster. {NOT_ANONYMOUS}"
     )

@@ -12,6 +12,7 @@ use kafka_protocol::messages::{
 };
 
 use super::{ClientError, body, error_code, frame};
+use crate::length_check::Reader;
 
 const API_VERSIONS_VERSION: i16 = 5;
 const DESCRIBE_CLUSTER_VERSION: i16 = 0;
@@ -49,7 +50,7 @@ impl<'a> IdentityCheck<'a> {
         let request = match self.stage {
             Stage::Versions => frame(&self.api_versions(), API_VERSIONS_VERSION),
             Stage::Cluster => frame(&DescribeClusterRequest::default(), DESCRIBE_CLUSTER_VERSION),
-            Stage::Configs => frame(&self.describe_configs(), DESCRIBE_CONFIGS_VERSION),
+            Stage::Configs => config_request(self.broker, "node.id"),
             Stage::Confirmed => return Ok(None),
         };
         request.map(Some)
@@ -60,7 +61,7 @@ impl<'a> IdentityCheck<'a> {
         self.stage = match self.stage {
             Stage::Versions => read_versions(response)?,
             Stage::Cluster => read_cluster(response, self.cluster)?,
-            Stage::Configs => read_configs(response)?,
+            Stage::Configs => read_configs(response).map(|_| Stage::Confirmed)?,
             Stage::Confirmed => return Err(ClientError::Malformed),
         };
         Ok(())
@@ -73,14 +74,16 @@ impl<'a> IdentityCheck<'a> {
             .with_cluster_id(Some(self.cluster.as_str().to_owned().into()))
             .with_node_id(self.broker.0.cast_signed())
     }
+}
 
-    fn describe_configs(&self) -> DescribeConfigsRequest {
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(BROKER_RESOURCE)
-            .with_resource_name(self.broker.0.to_string().into())
-            .with_configuration_keys(Some(vec!["node.id".into()]));
-        DescribeConfigsRequest::default().with_resources(vec![resource])
-    }
+/// Returns the frame that asks a broker for one of its own configs.
+pub(super) fn config_request(broker: BrokerId, name: &'static str) -> Result<Vec<u8>, ClientError> {
+    let resource = DescribeConfigsResource::default()
+        .with_resource_type(BROKER_RESOURCE)
+        .with_resource_name(broker.0.to_string().into())
+        .with_configuration_keys(Some(vec![name.into()]));
+    let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+    frame(&request, DESCRIBE_CONFIGS_VERSION)
 }
 
 fn read_versions(response: &[u8]) -> Result<Stage, ClientError> {
@@ -106,14 +109,15 @@ fn read_cluster(response: &[u8], expected: &ClusterId) -> Result<Stage, ClientEr
     Ok(Stage::Configs)
 }
 
-fn read_configs(response: &[u8]) -> Result<Stage, ClientError> {
+/// Reads the response to [`config_request`] up to its error code, and returns a reader of the rest.
+pub(super) fn read_configs(response: &[u8]) -> Result<Reader<'_>, ClientError> {
     let mut reader = body::<DescribeConfigsRequest>(response, DESCRIBE_CONFIGS_VERSION)?;
     let _throttle_time: [u8; 4] = reader.array()?;
     if reader.varint()?.saturating_sub(1) != 1 {
         return Err(ClientError::Malformed);
     }
     match error_code(&mut reader)? {
-        None => Ok(Stage::Confirmed),
+        None => Ok(reader),
         Some(ResponseError::InvalidRequest) => Err(ClientError::WrongBroker),
         Some(ResponseError::ClusterAuthorizationFailed) => Err(ClientError::IdentityDenied),
         Some(error) => Err(ClientError::Other(error)),

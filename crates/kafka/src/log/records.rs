@@ -117,6 +117,7 @@ fn of_property(level: FeatureLevel, row: &Property) -> Option<Record<'_>> {
         KafkaValue::IdBase(_)
         | KafkaValue::LostOffsets(_)
         | KafkaValue::AbandonedOffsets(_)
+        | KafkaValue::BrokerMinIsr(_)
         | KafkaValue::Holds(_)
         | KafkaValue::LogComparison
         | KafkaValue::UncleanElections(_)

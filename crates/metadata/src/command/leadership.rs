@@ -50,6 +50,7 @@ impl Command {
             | Self::AlterReassignment(_)
             | Self::DropReplicas(_)
             | Self::TransferLeaders(_)
+            | Self::SetBrokerMinIsr(_)
             | Self::RegisterBroker(_)
             | Self::UnregisterBroker(_)
             | Self::FenceBroker(_)

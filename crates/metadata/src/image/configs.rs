@@ -262,7 +262,7 @@ impl Image {
         self.default_count(DEFAULT_REPLICATION_FACTOR)
     }
 
-    fn default_count(&self, name: &str) -> u32 {
+    pub(crate) fn default_count(&self, name: &str) -> u32 {
         let value = self.property(&Scope::Broker(None), name);
         value.and_then(|value| value.parse().ok()).unwrap_or(1)
     }

@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::Image;
 use crate::ceilings::{self, Ceiling, ReplicaKey};
 use crate::ids::{BrokerId, DirectoryId, FeatureLevel, TopicId};
+use crate::kafka::broker_min_isr::{BROKER_MIN_ISR, BrokerMinimums};
 use crate::kafka::elections::{
     COMPARISON_WORKED, LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections,
 };
@@ -42,6 +43,7 @@ pub(crate) struct KafkaState {
     pub(crate) lost_offsets: Arc<[Range<u64>]>,
     pub(crate) abandoned_offsets: Arc<[Range<u64>]>,
     pub(crate) holds: Arc<[Hold]>,
+    pub(crate) broker_min_isr: Arc<BrokerMinimums>,
     pub(crate) unchecked: Arc<[BrokerId]>,
     pub(crate) compares_logs: bool,
     pub(crate) has_comparison_worked: bool,
@@ -122,6 +124,7 @@ impl Image {
             Some(KafkaValue::LostOffsets(ranges)) => kafka.lost_offsets = ranges,
             Some(KafkaValue::AbandonedOffsets(ranges)) => kafka.abandoned_offsets = ranges,
             Some(KafkaValue::Holds(holds)) => kafka.holds = holds,
+            Some(KafkaValue::BrokerMinIsr(minimums)) => kafka.broker_min_isr = minimums,
             Some(KafkaValue::Unchecked(brokers)) => kafka.unchecked = brokers,
             Some(KafkaValue::LogComparison) => kafka.compares_logs = true,
             Some(KafkaValue::ComparisonWorked) => kafka.has_comparison_worked = true,
@@ -152,6 +155,7 @@ impl Image {
             (Scope::Kafka, LOST_OFFSETS) => kafka.lost_offsets = Arc::default(),
             (Scope::Kafka, ABANDONED_OFFSETS) => kafka.abandoned_offsets = Arc::default(),
             (Scope::Kafka, HOLDS) => kafka.holds = Arc::default(),
+            (Scope::Kafka, BROKER_MIN_ISR) => kafka.broker_min_isr = Arc::default(),
             (Scope::Kafka, UNCHECKED) => kafka.unchecked = Arc::default(),
             (Scope::Kafka, LOG_COMPARISON) => kafka.compares_logs = false,
             (Scope::Kafka, UNCLEAN_ELECTIONS) => kafka.unclean_elections = None,

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::broker_min_isr::{self, BROKER_MIN_ISR, BrokerMinimums};
 use super::elections::{COMPARISON_WORKED, LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections};
 use super::holds::{self, HOLDS, UNCHECKED};
 use super::lost_offsets::{self, ABANDONED_OFFSETS, LOST_OFFSETS};
@@ -34,6 +35,7 @@ pub enum KafkaValue {
     LostOffsets(Arc<[Range<u64>]>),
     AbandonedOffsets(Arc<[Range<u64>]>),
     Holds(Arc<[Hold]>),
+    BrokerMinIsr(Arc<BrokerMinimums>),
     /// In ID order.
     Unchecked(Arc<[BrokerId]>),
     LogComparison,
@@ -86,6 +88,7 @@ impl KafkaValue {
             }
             (Scope::Kafka, HOLDS) => holds::parse(value).map(Self::Holds),
             (Scope::Kafka, UNCHECKED) => holds::parse_brokers(value).map(Self::Unchecked),
+            (Scope::Kafka, BROKER_MIN_ISR) => broker_min_isr::parse(value).map(Self::BrokerMinIsr),
             (Scope::Kafka, SERVED) => served::parse(value).map(Self::Served),
             (Scope::Kafka, LOG_COMPARISON) => (value == "true").then_some(Self::LogComparison),
             (Scope::Kafka, UNCLEAN_ELECTIONS) => {

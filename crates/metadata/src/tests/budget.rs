@@ -224,6 +224,7 @@ fn random_commands_never_grow_the_state_beyond_the_budget() {
                     | Command::UpdateKafkaFeatures(_)
                     | Command::UpdateKafkaHolds(_)
                     | Command::SetLogComparison(_)
+                    | Command::SetBrokerMinIsr(_)
             );
             let is_exempt = is_exempt || is_kafka_state || has_election_settings(&command);
             let before = cluster.image.state_bytes();

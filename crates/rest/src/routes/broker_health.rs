@@ -70,6 +70,7 @@ pub(super) fn assess(
     let suspects = app.health.findings.borrow().clone();
     let unwatched = app.health.unwatched_brokers.borrow().clone();
     let token_keys = app.health.broker_token_keys.borrow().clone();
+    let configs_denied = app.health.configs_denied.borrow().clone();
     let copies = app.brokers.latest_copies();
     let status = app.handle.status();
     let listener = app.kafka.as_ref().filter(|_| status.is_leader());
@@ -83,6 +84,11 @@ pub(super) fn assess(
         certificates: certificates.unwrap_or_default(),
         stale_brokers: listener.map_or_default(|listener| (listener.stale_brokers)()),
         token_keys: (app.health.has_token_key()).then_some(token_keys),
+        configs_denied: if status.is_leader() {
+            configs_denied
+        } else {
+            BTreeSet::new()
+        },
         shortfalls: copies.shortfalls(image),
         sizes: copies.sizes,
         suspects,

@@ -145,6 +145,7 @@ impl<'a> Collector<'a> {
             KafkaValue::Holds(holds) => return self.hold(&holds),
             KafkaValue::LostOffsets(_)
             | KafkaValue::AbandonedOffsets(_)
+            | KafkaValue::BrokerMinIsr(_)
             | KafkaValue::Unchecked(_)
             | KafkaValue::ComparisonWorked
             | KafkaValue::Ceiling(..)
