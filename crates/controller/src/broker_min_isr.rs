@@ -144,7 +144,7 @@ fn store(broker: &Broker, minimum: u32) -> Command {
 #[cfg(test)]
 mod tests {
     use dmq_metadata::MIN_INSYNC_REPLICAS;
-    use dmq_metadata::fixtures::{Cluster, serving, serving_at, set};
+    use dmq_metadata::fixtures::{Cluster, restart_kafka_broker, serving, serving_at, set};
 
     use super::*;
 
@@ -183,7 +183,8 @@ mod tests {
         assert_eq!(scene.step(0, Reading::Minimum(2)), [1, 2]);
         assert!(scene.step(5, Reading::Minimum(2)).is_empty());
         scene.cluster.fence(1);
-        scene.cluster.restart(1, true);
+        let restart = restart_kafka_broker(&scene.cluster.image, 1);
+        scene.cluster.expect(restart);
         scene.cluster.unfence(1);
         assert_eq!(scene.step(5, Reading::Minimum(2)), [1]);
         let raise = set("brokers/default", MIN_INSYNC_REPLICAS, "3");
