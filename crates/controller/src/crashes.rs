@@ -6,8 +6,8 @@
 //! - It has had time to connect, but has not. Its connections were not all reset: the kernel closes the
 //!   idle ones of a dead process with a FIN, which a firewall never sends.
 //! - An address refuses probes that has recently accepted one of this node for the same broker epoch.
-//! - None of its addresses still leads to it. A proxy that exits causes FINs and refusals too, but
-//!   only on the ports and connections that it carries.
+//! - This node has reached each of its listeners, and none still leads to it. A proxy that exits causes
+//!   FINs and refusals too, but only on the ports and connections that it carries.
 
 mod endpoint;
 
@@ -87,9 +87,21 @@ impl Target {
         }
     }
 
+    /// Clients could go on writing through a listener that this node has never reached.
+    fn has_reached_every_listener(&self) -> bool {
+        let is_reached = |port| {
+            self.endpoints.iter().any(|(address, endpoint)| {
+                address.port() == port && endpoint.has_accepted && !endpoint.is_shared
+            })
+        };
+        self.endpoints.keys().map(SocketAddr::port).all(is_reached)
+    }
+
     fn is_watched(&self, now: Duration) -> bool {
-        self.own_endpoints()
-            .any(|endpoint| endpoint.is_reachable(now))
+        self.has_reached_every_listener()
+            && self
+                .own_endpoints()
+                .any(|endpoint| endpoint.is_reachable(now))
             && !self.own_endpoints().any(|endpoint| endpoint.is_lost(now))
     }
 }
@@ -249,7 +261,9 @@ impl CrashDetector {
         };
         let is_evidence = |endpoint: &Endpoint| endpoint.refuses() && endpoint.is_trusted(now);
         let may_serve = |endpoint: &Endpoint| endpoint.may_serve(since);
-        target.own_endpoints().any(is_evidence) && !target.own_endpoints().any(may_serve)
+        target.has_reached_every_listener()
+            && target.own_endpoints().any(is_evidence)
+            && !target.own_endpoints().any(may_serve)
     }
 
     /// Returns since when the broker would have had a connection to this controller if it were running.

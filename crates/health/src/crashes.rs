@@ -14,8 +14,8 @@ pub(crate) fn warning(image: &Image, unwatched: &BTreeSet<BrokerId>) -> Option<B
     }
     let summary = format!("crash detection cannot watch {}", named(unwatched));
     let detail = "after a crash, partitions stall until the broker's session expires";
-    let advice = "let the nodes reach each broker's listeners, at an address that no other broker \
-                  shares, or set `kafka.fence-crashed-brokers: false`";
+    let advice = "let the nodes reach every listener of the broker, at an address that no other \
+                  broker shares, or set `kafka.fence-crashed-brokers: false`";
     let finding = FindingKind::CrashDetection.finding(summary, "brokers list");
     Some(finding.with_detail(detail).with_advice(advice))
 }

@@ -68,7 +68,7 @@ impl Endpoint {
     }
 
     /// Whether the broker may have served clients here after `since`. An address that has never
-    /// responded does not count, because its probes would only time out.
+    /// responded does not count, because its listener was reached at another one.
     pub(super) fn may_serve(&self, since: Duration) -> bool {
         match self.latest {
             Some((ProbeOutcome::Refused | ProbeOutcome::Dropped, started)) => started < since,

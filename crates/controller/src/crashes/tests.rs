@@ -97,12 +97,14 @@ fn crash_is_reported_once_after_the_last_connection_has_closed() {
 }
 
 #[test]
-fn only_the_listener_that_accepted_a_probe_is_evidence() {
-    let mut node = Node::serving(|port| if port == 9_093 { Accepted } else { Refused });
-    node.disconnect();
-    let second = |port| if port == 9_093 { Accepted } else { Refused };
-    assert_eq!(node.run(5_000, second), []);
-    assert_eq!(node.run(1_000, |_| Refused).len(), 1);
+fn broker_with_a_listener_that_was_never_reached_is_unwatched_and_never_reported() {
+    for outcome in [Refused, Dropped, Unknown] {
+        let mut node = Node::serving(ports(Accepted, outcome));
+        node.run(4_000, ports(Accepted, outcome));
+        assert!(node.is_unwatched());
+        node.disconnect();
+        assert_eq!(node.run(30_000, ports(Refused, outcome)), []);
+    }
 }
 
 #[test]
@@ -267,15 +269,23 @@ fn port_that_accepted_long_ago_must_still_refuse() {
 }
 
 #[test]
-fn port_that_has_never_responded_delays_no_report() {
-    let mut node = Node::serving(ports(Accepted, Unknown));
+fn second_address_that_has_never_responded_delays_no_report() {
+    let other = SocketAddr::new(Ipv4Addr::new(192, 0, 2, 2).into(), 9_092);
+    let locate = |session, ip| &addresses(session, ip, None) | &[other].into();
+    let mut node = Node::serving(|_| Accepted);
+    for probe in node.detector.start_probes(true, locate, node.now) {
+        assert_eq!(probe.address, other);
+        node.detector.finish_probe(probe, Unknown, node.now);
+    }
     node.disconnect();
     node.now += RECONNECT_TIME;
-    let locate = |session, ip| addresses(session, ip, None);
-    let probes = node.detector.start_probes(true, locate, node.now);
-    let probe = probes.iter().find(|probe| probe.address.port() == 9_092);
-    let (probe, now) = (*probe.unwrap(), node.now);
-    assert!(node.detector.finish_probe(probe, Refused, now));
+    let mut probes = node.detector.start_probes(true, locate, node.now);
+    probes.retain(|probe| probe.address != other);
+    let refuse = |probe| node.detector.finish_probe(probe, Refused, node.now);
+    assert_eq!(
+        Vec::from_iter(probes.into_iter().map(refuse)),
+        [false, true]
+    );
 }
 
 #[test]
@@ -288,16 +298,19 @@ fn load_balancer_that_drops_connections_is_no_evidence_but_hides_no_crash() {
 }
 
 #[test]
-fn shared_ingress_hides_no_crash() {
+fn listener_behind_a_shared_ingress_may_still_serve() {
     let mut node = Node::serving(|_| Accepted);
     node.own_port = Some(9_094);
     node.detector.record_request(BrokerId(2), 1, node.now);
     node.detector.locate(session(2, 9), IP);
     node.run(20_000, |_| Accepted);
-    assert_eq!(node.detector.unwatched(node.now), [BrokerId(2)].into());
+    assert_eq!(
+        node.detector.unwatched(node.now),
+        [BROKER, BrokerId(2)].into()
+    );
     node.disconnect();
     let port = |port| if port == 9_094 { Refused } else { Accepted };
-    assert_eq!(node.run(1_000, port), [(1, 300)]);
+    assert_eq!(node.run(30_000, port), []);
 }
 
 #[test]
@@ -307,7 +320,7 @@ fn unreachable_broker_is_unwatched_once_it_has_had_time_to_start() {
         assert!(!node.is_unwatched());
         node.run(4_000, |_| outcome);
         assert!(node.is_unwatched());
-        node.run(11_000, ports(Accepted, outcome));
+        node.run(11_000, |_| Accepted);
         assert!(!node.is_unwatched());
     }
 }
