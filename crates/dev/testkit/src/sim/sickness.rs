@@ -62,7 +62,8 @@ pub(super) struct Sickness {
 impl Sickness {
     pub(super) fn new(params: &Params) -> Self {
         let mut rng = Rng::new(params.seed ^ 0x51c);
-        let mode = if params.seed.is_multiple_of(2) {
+        // The three lowest bits of the seed have chosen the kind of run.
+        let mode = if (params.seed >> 3).is_multiple_of(2) {
             Mode::Safe
         } else {
             Mode::Act
