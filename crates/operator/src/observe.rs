@@ -195,7 +195,7 @@ fn partial_observation(
 ) -> (Observation, Vec<Target>) {
     let cluster = Arc::new(first.cluster);
     let port = cluster.spec.service.rest_port;
-    let set = first.stateful_set.as_ref();
+    let (identity, set) = (first.identity.as_ref(), first.stateful_set.as_ref());
     let owner = set.and_then(ResourceExt::uid);
     let pods = convert::pods(&first.pods, owner.as_deref().unwrap_or_default());
     let with_tls = pods_with_tls(&first.pods);
@@ -215,18 +215,18 @@ fn partial_observation(
     let owners = [cluster.uid(), living.and_then(ResourceExt::uid)];
     let owners: Vec<String> = owners.into_iter().flatten().collect();
     let claims = convert::claims(&first.claims, cluster.instance(), &owners);
-    let settings = desired::kept_settings(first.identity.as_ref(), settings);
+    let settings = desired::kept_settings(identity, settings);
     let mut invalid = desired::invalid(&cluster, &settings);
-    invalid.extend(desired::restore_conflict(first.identity.as_ref(), &cluster));
+    invalid.extend(desired::restore_conflict(identity, &cluster));
     let all_pods = first.pods.iter().chain(&first.tasks);
-    let mounted = convert::mounted_config_maps(all_pods, set);
-    let lost_restart_annotation = convert::lost_restart_annotation(&first.pods, set);
+    let default_replication =
+        desired::has_default_replication(&cluster, identity, set, &first.pods);
     let observed = Observed {
         invalid,
         settings,
         now: Timestamp::now(),
-        identity: desired::parse_identity(first.identity.as_ref()),
-        recovery: desired::parse_recovery(first.identity.as_ref()),
+        identity: desired::parse_identity(identity),
+        recovery: desired::parse_recovery(identity),
         voters: desired::parse_voters(first.voters.as_ref()),
         token: first.token.is_some(),
         security: security::of_pods(set, &first.pods, &pods),
@@ -247,17 +247,12 @@ fn partial_observation(
     };
     let observation = Observation {
         size: plan::size(&observed),
-        mounted,
-        lost_restart_annotation,
+        mounted: convert::mounted_config_maps(all_pods, set),
+        lost_restart_annotation: convert::lost_restart_annotation(&first.pods, set),
         claims: retained_claims(first.claims, &observed),
         all_forward: false,
-        default_requests: desired::has_default_requests(first.identity.as_ref(), set, &first.pods),
-        default_replication: desired::has_default_replication(
-            &observed.cluster,
-            first.identity.as_ref(),
-            set,
-            &first.pods,
-        ),
+        default_requests: desired::has_default_requests(identity, set, &first.pods),
+        default_replication,
         state: observed,
         resources: first.resources,
         token: first.token,

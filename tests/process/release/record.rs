@@ -35,30 +35,7 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
     }
     quorum.set_voters(&NODES).await?.success()?;
     write_topics(&controller(&mut quorum).await?).await?;
-    if has_level_5 {
-        write_level_5(&mut quorum, "in-snapshot", 105).await?;
-    }
-    if release.serves_kafka() {
-        write_level_6(&mut quorum, "in-snapshot", 107).await?;
-    }
-    if release.has_level_7() {
-        write_level_7(&mut quorum, "in-snapshot", 107).await?;
-        Move::IN_SNAPSHOT.start(&mut quorum).await?;
-    }
-    if release.has_level_8() {
-        jobs::start(&mut quorum).await?;
-        quarantines::impose(&mut quorum, quarantines::IN_SNAPSHOT).await?;
-    }
-    if release.has_level_10() {
-        tokens::issue(release, &mut quorum, tokens::IN_SNAPSHOT).await?;
-    }
-    quorum.same_state_everywhere().await?;
-    for id in NODES {
-        let rest = quorum.rest(id)?;
-        rest.post("/quorum/snapshots", &json!({}))
-            .await?
-            .success()?;
-    }
+    write_snapshots(release, &mut quorum).await?;
     let mut after_snapshots = LogReader::default();
     if release.serves_kafka() {
         let mut connection = quorum.kafka_connection().await?;
@@ -91,6 +68,35 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
     save_files(release, &mut quorum, server).await?;
     if has_level_5 {
         save_backup(release, &mut quorum).await?;
+    }
+    Ok(())
+}
+
+/// Writes what the snapshots contain, and then takes them.
+async fn write_snapshots(release: Release, quorum: &mut Quorum) -> anyhow::Result<()> {
+    if release >= Release(2) {
+        write_level_5(quorum, "in-snapshot", 105).await?;
+    }
+    if release.serves_kafka() {
+        write_level_6(quorum, "in-snapshot", 107).await?;
+    }
+    if release.has_level_7() {
+        write_level_7(quorum, "in-snapshot", 107).await?;
+        Move::IN_SNAPSHOT.start(quorum).await?;
+    }
+    if release.has_level_8() {
+        jobs::start(quorum).await?;
+        quarantines::impose(quorum, quarantines::IN_SNAPSHOT).await?;
+    }
+    if release.has_level_10() {
+        tokens::issue(release, quorum, tokens::IN_SNAPSHOT).await?;
+    }
+    quorum.same_state_everywhere().await?;
+    for id in NODES {
+        let rest = quorum.rest(id)?;
+        rest.post("/quorum/snapshots", &json!({}))
+            .await?
+            .success()?;
     }
     Ok(())
 }
