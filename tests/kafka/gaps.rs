@@ -8,7 +8,7 @@ use dmq_harness::kafka::Broker;
 use dmq_harness::local::{Quorum, QuorumOptions};
 use serde_json::json;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Partition};
 use crate::longest_log::{SEGMENT, kill_all, replica};
 use crate::sized_moves::{dmqctl, expect};
 
@@ -25,6 +25,8 @@ struct Damage {
     old: usize,
     /// How many batches the new segment has.
     new: usize,
+    /// How many batches the other replicas keep.
+    others: usize,
 }
 
 const fn damage(topic: &'static str, first: u32, [old, new]: [usize; 2]) -> Damage {
@@ -34,15 +36,21 @@ const fn damage(topic: &'static str, first: u32, [old, new]: [usize; 2]) -> Dama
         policy: "delete",
         old,
         new,
+        others: VALUES.len(),
     }
 }
 
-const DAMAGES: [Damage; 6] = [
+const DAMAGES: [Damage; 7] = [
     damage("cut", 0, [4, 0]),
     damage("cut-on-newest", 1, [4, 0]),
     damage("emptied", 1, [0, 0]),
     damage("resumed", 0, [3, 2]),
     damage("resumed-on-newest", 1, [3, 2]),
+    // No replica has every record.
+    Damage {
+        others: 7,
+        ..damage("ahead", 1, [3, 2])
+    },
     Damage {
         policy: "compact",
         ..damage("compacted", 1, [4, 0])
@@ -61,7 +69,11 @@ async fn log_with_a_gap_does_not_win() -> anyhow::Result<()> {
         }
         kill_all(cluster).await?;
         for damage in &DAMAGES {
-            tear(&cluster.brokers[damage.replicas[0] as usize], damage)?;
+            let [first, others @ ..] = damage.replicas.map(|id| &cluster.brokers[id as usize]);
+            tear(first, damage.topic, [damage.old, damage.new], true)?;
+            for other in others {
+                tear(other, damage.topic, [damage.others, 0], false)?;
+            }
         }
         cluster.brokers.iter_mut().try_for_each(Broker::start)?;
         cluster.brokers[2].pause()?;
@@ -83,11 +95,34 @@ async fn log_with_a_gap_does_not_win() -> anyhow::Result<()> {
             &preview,
             &["gap at offset 0", "gap at offset 3", "gap at offset 4"],
         )?;
-        let log = cluster.quorum.node(1)?.log();
-        ensure!(log.contains("a replica's log has a gap"), "{log}");
-        Ok(())
+        gaps_are_reported_until_the_replica_is_copied_again(cluster).await
     };
     cluster.test(steps).await
+}
+
+async fn gaps_are_reported_until_the_replica_is_copied_again(
+    cluster: &mut Cluster,
+) -> anyhow::Result<()> {
+    cluster.step("a preferred election passes over the replicas with a gap");
+    expect(
+        &dmqctl(cluster, 1, "partitions elect --all").await?,
+        &["has a gap in its log"],
+    )?;
+    let gap = "cut:0 on broker 0, from offset 4";
+    expect(&dmqctl(cluster, 1, "check").await?, &[gap])?;
+    for replicas in [&[1, 2][..], &[0, 1, 2]] {
+        let item = json!({"topicName": "cut", "partitionId": 0, "replicas": replicas});
+        let (rest, body) = (cluster.rest().await?, json!({"partitions": [item]}));
+        rest.put("/reassignments", &body).await?.success()?;
+        let has_moved = |all: &[Partition]| all[0].replicas == replicas && all[0].isr == replicas;
+        cluster.agree("cut", "has moved", has_moved).await?;
+    }
+    dmqctl(cluster, 0, "partitions elect --topic cut").await?;
+    let leads = |all: &[Partition]| all[0].leader == Some(0);
+    cluster.agree("cut", "is led by broker 0", leads).await?;
+    cluster.run(&["produce", "cut", "j"]).await?;
+    ensure!(!dmqctl(cluster, 1, "check").await?.contains(gap));
+    cluster.expect_values("cut", "a b c d e f g h i j").await
 }
 
 async fn write(cluster: &mut Cluster, damage: &Damage) -> anyhow::Result<()> {
@@ -103,8 +138,14 @@ async fn write(cluster: &mut Cluster, damage: &Damage) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn tear(broker: &Broker, damage: &Damage) -> anyhow::Result<()> {
-    let directory = replica(broker, damage.topic)?;
+/// Keeps the first `old` batches, and if the log has rolled, the last `new` ones in another segment.
+fn tear(
+    broker: &Broker,
+    topic: &str,
+    [old, new]: [usize; 2],
+    has_rolled: bool,
+) -> anyhow::Result<()> {
+    let directory = replica(broker, topic)?;
     let bytes = fs::read(directory.join(SEGMENT))?;
     let (mut batches, mut rest) = (Vec::new(), bytes.as_slice());
     while let Some(prefix) = rest.first_chunk::<BATCH_PREFIX>() {
@@ -114,8 +155,11 @@ fn tear(broker: &Broker, damage: &Damage) -> anyhow::Result<()> {
         rest = others;
     }
     ensure!(batches.len() == VALUES.len(), "{} batches", batches.len());
-    let rolled_at = batches.len() - damage.new;
-    fs::write(directory.join(SEGMENT), batches[..damage.old].concat())?;
-    let new = directory.join(format!("{rolled_at:020}.log"));
-    Ok(fs::write(new, batches[rolled_at..].concat())?)
+    fs::write(directory.join(SEGMENT), batches[..old].concat())?;
+    if has_rolled {
+        let rolled_at = batches.len() - new;
+        let segment = directory.join(format!("{rolled_at:020}.log"));
+        fs::write(segment, batches[rolled_at..].concat())?;
+    }
+    Ok(())
 }

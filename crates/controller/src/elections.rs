@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use dmq_metadata::longest_log::{LogEnd, Question, applies};
 use dmq_metadata::{
-    BrokerId, Command, FeatureLevel, Image, OPERATIONS_MAX, ReplicaCeiling, SetCeilings,
-    SetLogComparison, Term, TopicId,
+    BrokerId, Command, FeatureLevel, Image, OPERATIONS_MAX, RecordGaps, ReplicaCeiling,
+    SetCeilings, SetLogComparison, Term, TopicId,
 };
 
 use self::ceilings::Ceilings;
@@ -115,8 +115,8 @@ impl Elections {
         RoundPlan::Ask(electing.ask(image, local.now))
     }
 
-    /// Returns the elections that are due in the `latest` state, and then the new ceilings. If one
-    /// command fails, a later round returns it and the rest again.
+    /// Returns the new gaps, the elections that are due in the `latest` state, and the new ceilings.
+    /// If one command fails, a later round returns it and the rest again.
     pub fn finish_round(
         &mut self,
         asked: LocalState<'_>,
@@ -134,12 +134,18 @@ impl Elections {
         });
         // With the time at which the round started, a wait ends only after a last request.
         let timeout = electing.connection.election_wait;
-        let mut commands = batches(&electing.elector.due(latest.image, asked.now, timeout));
-        commands.extend(ceilings.chunks(OPERATIONS_MAX).map(|chunk| {
-            let replicas = chunk.to_vec();
-            Command::SetCeilings(SetCeilings { replicas })
-        }));
-        commands
+        let (gaps, elections) = electing.elector.due(latest.image, asked.now, timeout);
+        let record = |replicas| Command::RecordGaps(RecordGaps { replicas });
+        let set = |replicas| Command::SetCeilings(SetCeilings { replicas });
+        let gaps = gaps.chunks(OPERATIONS_MAX).map(<[_]>::to_vec).map(record);
+        let ceilings = ceilings.chunks(OPERATIONS_MAX).map(<[_]>::to_vec).map(set);
+        gaps.chain(batches(&elections)).chain(ceilings).collect()
+    }
+
+    /// Returns the online brokers that have not reported a log end which an election needs.
+    pub fn unanswered(&self, image: &Image) -> BTreeSet<BrokerId> {
+        let electing = self.0.as_ref();
+        electing.map_or_default(|electing| electing.elector.unanswered(image))
     }
 
     /// Returns the time until the next round.

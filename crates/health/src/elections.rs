@@ -7,7 +7,7 @@ use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_kafka::client::{ClientError, advice};
 use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::longest_log::{self, awaits_eligible, candidates};
-use dmq_metadata::{BrokerId, FeatureLevel, Image, TopicName};
+use dmq_metadata::{BrokerId, FeatureLevel, Image, ReplicaKey, TopicName};
 
 use crate::HealthObservations;
 use crate::wording::{Wording, named};
@@ -30,6 +30,8 @@ pub struct BrokerConnection {
     pub is_automatic: bool,
     /// Why the latest request for a broker's log ends failed.
     pub log_end_errors: BTreeMap<BrokerId, String>,
+    /// The online brokers that have not reported a log end which an election needs.
+    pub unanswered: BTreeSet<BrokerId>,
     /// The rights that a comparison of logs needs, and that each broker denies.
     pub denied: BTreeMap<BrokerId, DeniedRights>,
     /// The brokers on which the test of those rights has not finished in time.
@@ -82,6 +84,7 @@ pub(crate) fn assess(health: &mut BrokerHealth, seen: &HealthObservations<'_>) {
         return;
     }
     health.problems.extend(waiting(seen));
+    health.problems.extend(gaps(image));
     health
         .warnings
         .extend(uncompared(image, seen.connection.state));
@@ -204,8 +207,8 @@ pub struct Waiting {
 }
 
 impl Waiting {
-    /// `is_failing` is whether the controller fails to get the log ends of an online broker.
-    pub fn of(image: &Image, is_failing: impl Fn(BrokerId) -> bool) -> Self {
+    /// `unanswered` has the online brokers that have not reported their log ends.
+    pub fn of(image: &Image, unanswered: &BTreeSet<BrokerId>) -> Self {
         let mut waiting = Self::default();
         for partition in image.offline_partitions() {
             if candidates(image, partition).next().is_none() {
@@ -213,7 +216,7 @@ impl Waiting {
             }
             let mut awaited = longest_log::awaited(image, partition);
             if longest_log::applies(image, partition) && !awaits_eligible(image, partition) {
-                awaited.extend(candidates(image, partition).filter(|id| is_failing(*id)));
+                awaited.extend(candidates(image, partition).filter(|id| unanswered.contains(id)));
             }
             waiting.partitions += u64::from(!awaited.is_empty());
             for broker in awaited {
@@ -225,16 +228,14 @@ impl Waiting {
 }
 
 fn waiting(seen: &HealthObservations<'_>) -> Option<BrokerProblem> {
-    let connection = &seen.connection;
-    let is_failing =
-        |id| connection.log_end_errors.contains_key(&id) || connection.denied.contains_key(&id);
-    let waiting = Waiting::of(seen.image, is_failing);
+    let unanswered = &seen.connection.unanswered;
+    let waiting = Waiting::of(seen.image, unanswered);
     let brokers: BTreeSet<BrokerId> = waiting.brokers.into_keys().collect();
     let starting = &seen.status.starting_brokers;
     let remedy = if brokers.iter().all(|id| starting.contains(id)) {
         "let the absent replicas finish starting"
-    } else if brokers.iter().copied().any(is_failing) {
-        "let the controller get the replicas' log ends"
+    } else if !brokers.is_disjoint(unanswered) {
+        "repair or restart the brokers that do not report their log ends"
     } else {
         "bring the absent replicas back"
     };
@@ -242,6 +243,29 @@ fn waiting(seen: &HealthObservations<'_>) -> Option<BrokerProblem> {
     let summary = format!("partitions that wait for {}: {count}", named(&brokers));
     let advice = format!("{remedy} to keep their records, or give those up with `{GIVE_UP}`");
     (count > 0).then(|| Elections.finding(summary, PREVIEW).with_advice(&advice))
+}
+
+fn gaps(image: &Image) -> Option<BrokerProblem> {
+    let describe = |(((topic, partition), broker), offset): (ReplicaKey, u64)| {
+        let topic = &image.topic_by_id(topic)?.name;
+        Some(format!(
+            "{topic}:{partition} on broker {broker}, from offset {offset}"
+        ))
+    };
+    let examples: Vec<String> = image
+        .gaps()
+        .filter_map(describe)
+        .take(NAMED_TOPICS_MAX)
+        .collect();
+    let summary = format!("replicas with a gap in their log: {}", image.gaps().count());
+    let advice = "they lead only if no other replica can; move each off its broker and back, which \
+                  copies it again";
+    (!examples.is_empty()).then(|| {
+        Elections
+            .finding(summary, "partitions list")
+            .with_detail(&examples.join("; "))
+            .with_advice(advice)
+    })
 }
 
 #[cfg(test)]

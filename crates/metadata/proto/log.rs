@@ -30,7 +30,7 @@ pub struct Envelope {
     pub evidence: ::prost::alloc::vec::Vec<Evidence>,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 62, 63, 64, 75, 68"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 81, 62, 63, 64, 75, 68"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -126,6 +126,8 @@ pub mod envelope {
         DropReplicas(super::DropReplicas),
         #[prost(message, tag = "80")]
         SetCeilings(super::SetCeilings),
+        #[prost(message, tag = "81")]
+        RecordGaps(super::RecordGaps),
         #[prost(message, tag = "62")]
         CreateToken(super::DelegationToken),
         #[prost(message, tag = "63")]
@@ -288,6 +290,22 @@ pub struct ReplicaCeiling {
     pub broker_id: u32,
     #[prost(message, optional, tag = "5")]
     pub ceiling: ::core::option::Option<Ceiling>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RecordGaps {
+    #[prost(message, repeated, tag = "1")]
+    pub replicas: ::prost::alloc::vec::Vec<ReplicaGap>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplicaGap {
+    #[prost(bytes = "vec", tag = "1")]
+    pub topic_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint32, tag = "2")]
+    pub partition_id: u32,
+    #[prost(uint32, tag = "3")]
+    pub broker_id: u32,
+    #[prost(uint64, tag = "4")]
+    pub offset: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Ceiling {

@@ -18,7 +18,7 @@ use crate::kafka::{
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::reply::{Outcome, Reply};
-use crate::{budget, ceilings, quarantine};
+use crate::{budget, ceilings, gaps, quarantine};
 
 /// The result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -215,6 +215,8 @@ fn execute(image: &mut Image, envelope: &Envelope, effects: &mut Effects) -> Out
     decision.changes.extend(tally);
     let bounds = ceilings::follow(image, &envelope.command, &decision.changes);
     decision.changes.extend(bounds);
+    let closed = gaps::follow(image, &decision.changes);
+    decision.changes.extend(closed);
     quarantine::mark_kept(image, &mut decision.changes);
     let losers = removal_offsets::losers(image, &envelope.command, &decision.changes);
     let forgotten = removal_offsets::forget(image, &decision.changes);

@@ -27,7 +27,7 @@ pub fn elections(image: &Image) -> impl Iterator<Item = Operation> {
     let imbalanced = image.partitions().filter(|row| !row.has_preferred_leader());
     let imbalanced = imbalanced.take(image.counts().preferred_leader_imbalance);
     imbalanced
-        .filter(|row| can_elect_preferred(row))
+        .filter(|row| can_elect_preferred(image, row))
         .filter(|row| {
             let leader = kept_leaders::leader_of(image, row);
             leader.is_none_or(|id| !kept_leaders::is_kept(image, row, id))
@@ -88,9 +88,10 @@ fn update(partition: &Partition, election: Election) -> UpdateLeader {
 
 /// Whether the preferred replica can take over. There is no need to check that it is running,
 /// because every ISR member of an online partition is.
-fn can_elect_preferred(partition: &Partition) -> bool {
+fn can_elect_preferred(image: &Image, partition: &Partition) -> bool {
     let preferred = partition.preferred_leader();
     partition.leader.is_some()
         && partition.reassignment.is_none()
-        && preferred.is_some_and(|broker| partition.is_in_sync(broker))
+        && preferred
+            .is_some_and(|broker| partition.is_in_sync(broker) && !image.has_gap(partition, broker))
 }

@@ -19,7 +19,7 @@ pub(crate) fn effective(image: &Image, envelope: &Envelope) -> Option<u64> {
 /// Batches and transactions check each operation separately. Feature flags, controller
 /// registrations, and Kafka's voters, features and holds have their own small limits, and there is
 /// at most one cordon and demotion per broker. An adoption records replicas that exist already,
-/// overrides are bounded by the moves in progress, and a move job checks its own plan. No other
+/// gaps are bounded by the replicas, overrides by the moves in progress, and a move job checks its own plan. No other
 /// command grows the state.
 pub(crate) fn applies_to(image: &Image, command: &Command) -> bool {
     match command {

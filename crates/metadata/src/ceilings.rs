@@ -6,25 +6,18 @@
 //! leader. What it copies while it is out of sync does not count, which the guarantees except.
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
+use std::ops::RangeBounds;
 
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::command::Command;
 use crate::directories;
-use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch, PartitionId, TopicId};
+use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch};
 use crate::image::Image;
+use crate::kafka::replica_rows::{self, CEILINGS};
 use crate::longest_log::{self, LogEnd};
-use crate::partition::{Partition, PartitionKey};
-use crate::scope::Scope;
+use crate::partition::{Partition, ReplicaKey};
 use crate::wire::wire_struct;
-
-/// Starts the name of each ceiling's property in [`Scope::Kafka`]. The name continues with
-/// `TOPIC_ID.PARTITION.BROKER`, and the value is `LEADER_EPOCH END_OFFSET [LAST_EPOCH]`.
-pub(crate) const PREFIX: &str = "ceiling.";
-
-/// Identifies a replica.
-pub type ReplicaKey = (PartitionKey, BrokerId);
 
 /// Where a leader's log ended while a replica was out of sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +41,7 @@ impl Ceiling {
             && epochs.is_none_or(|(own, last)| own == last || own >= self.leader_epoch)
     }
 
+    /// Parses `LEADER_EPOCH END_OFFSET [LAST_EPOCH]`.
     pub(crate) fn parse(value: &str) -> Option<Self> {
         let mut words = value.split(' ');
         let ceiling = Self {
@@ -66,21 +60,8 @@ impl Ceiling {
     pub(crate) fn put(self, replica: ReplicaKey) -> Change {
         let last_epoch = self.last_epoch.map_or_default(|epoch| format!(" {epoch}"));
         let value = format!("{} {}{last_epoch}", self.leader_epoch, self.end_offset);
-        Change::put(Scope::Kafka, &name(replica), value)
+        CEILINGS.put(replica, value)
     }
-}
-
-fn name(((topic, partition), broker): ReplicaKey) -> String {
-    format!("{PREFIX}{topic}.{partition}.{broker}")
-}
-
-/// Accepts only the spelling that [`name`] produces, so that no replica has two rows.
-pub(crate) fn parse_name(text: &str) -> Option<ReplicaKey> {
-    let mut parts = text.strip_prefix(PREFIX)?.split('.');
-    let topic = TopicId(parts.next()?.parse().ok()?);
-    let partition = PartitionId(parts.next()?.parse().ok()?);
-    let replica = ((topic, partition), BrokerId(parts.next()?.parse().ok()?));
-    (name(replica) == text).then_some(replica)
 }
 
 impl Image {
@@ -117,17 +98,14 @@ pub(crate) fn follow(image: &Image, command: &Command, changes: &[Change]) -> Ve
                     edits.start_for_added(new);
                 }
             }
-            Change::DeletePartitions(topic) => {
-                let all = (*topic, PartitionId(0))..=(*topic, PartitionId(u32::MAX));
-                edits.end(all, |_| true);
-            }
+            Change::DeletePartitions(topic) => edits.end(replica_rows::of_topic(*topic), |_| true),
             Change::PutBroker(new) if !new.fenced => edits.end_for_returned(new),
             _ => {}
         }
     }
     let change = |(replica, ceiling): (ReplicaKey, Option<Ceiling>)| match ceiling {
         Some(ceiling) => ceiling.put(replica),
-        None => Change::DeleteProperty(Scope::Kafka.key(&name(replica))),
+        None => CEILINGS.delete(replica),
     };
     edits.latest.into_iter().map(change).collect()
 }
@@ -140,8 +118,11 @@ struct Edits<'a> {
 }
 
 impl Edits<'_> {
-    fn end(&mut self, keys: RangeInclusive<PartitionKey>, ends: impl Fn(ReplicaKey) -> bool) {
-        let range = (*keys.start(), BrokerId(0))..=(*keys.end(), BrokerId(u32::MAX));
+    fn end(
+        &mut self,
+        range: impl RangeBounds<ReplicaKey> + Clone,
+        ends: impl Fn(ReplicaKey) -> bool,
+    ) {
         let is_ended = |replica: &ReplicaKey, _: &mut Option<Ceiling>| ends(*replica);
         self.latest
             .extract_if(range.clone(), is_ended)
@@ -155,7 +136,7 @@ impl Edits<'_> {
     /// Covers the replicas that are in sync again, have left, or start over in another directory.
     fn end_for_changed(&mut self, new: &Partition) {
         let image = self.image;
-        self.end(new.key()..=new.key(), |(_, broker)| {
+        self.end(replica_rows::of_partition(new.key()), |(_, broker)| {
             let old = image.partition(new.topic_id, new.partition_id);
             let has_moved =
                 old.is_some_and(|old| old.directory_of(broker) != new.directory_of(broker));
@@ -170,8 +151,7 @@ impl Edits<'_> {
             return;
         }
         let online = directories::online(new).unwrap_or_default();
-        let last = (TopicId(uuid::Uuid::max()), PartitionId(u32::MAX));
-        self.end(PartitionKey::default()..=last, |((topic, id), broker)| {
+        self.end(.., |((topic, id), broker)| {
             let directory = || image.partition(topic, id)?.directory_of(broker);
             broker == new.id && directory().is_none_or(|directory| online.contains(&directory))
         });

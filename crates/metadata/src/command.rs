@@ -31,6 +31,7 @@ mod noop;
 mod operation;
 mod override_configs;
 mod record_event;
+mod record_gaps;
 mod register_broker;
 mod register_controller;
 mod set_broker_min_isr;
@@ -78,6 +79,7 @@ pub use self::kafka_voters::SetKafkaVoters;
 pub use self::operation::{OPERATIONS_MAX, Operation};
 pub use self::override_configs::OverrideConfigs;
 pub use self::record_event::RecordEvent;
+pub use self::record_gaps::{RecordGaps, ReplicaGap};
 pub use self::register_broker::RegisterBroker;
 pub use self::register_controller::RegisterController;
 pub use self::set_broker_min_isr::SetBrokerMinIsr;
@@ -191,6 +193,8 @@ table::commands! { context:
     DROP_REPLICAS since 10: DropReplicas(removal: DropReplicas) => Ok(removal.decide(context));
     /// Stores bounds on the logs of replicas that are out of sync.
     SET_CEILINGS since 11: SetCeilings(set: SetCeilings) => set.decide(context);
+    /// Stores which replicas have a gap in their logs.
+    RECORD_GAPS since 11: RecordGaps(gaps: RecordGaps) => gaps.decide(context);
     /// Stores a new delegation token.
     CREATE_TOKEN since 10: CreateToken(token: DelegationToken) => tokens::create(context, token);
     /// Renews a delegation token, shortens its life or removes it.

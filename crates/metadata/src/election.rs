@@ -6,7 +6,7 @@ use crate::ids::{BrokerId, DirectoryId};
 use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
 use crate::{
-    departures, directories, eligibility, kept_leaders, longest_log, quarantine, reassignment,
+    departures, directories, eligibility, gaps, kept_leaders, longest_log, quarantine, reassignment,
 };
 
 /// The partition state that elections and ISR changes modify.
@@ -84,15 +84,17 @@ pub(crate) fn with_leader_and_isr(image: &Image, old: &Partition, new: LeaderAnd
 
 /// Finalises `row` as the next version of `old`, or returns `None` if nothing changes. Every
 /// partition change goes through this function, so a reassignment that needs no confirmation
-/// completes in the same entry that makes it ready, and a quarantined broker leaves the ISR as
-/// soon as another member can lead. Any change also ends a [pause](kept_leaders).
+/// completes in the same entry that makes it ready, and a quarantined broker or a leader with a gap
+/// is replaced as soon as another member can lead. Any change also ends a [pause](kept_leaders).
 pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Option<Arc<Partition>> {
     let mut row = reassignment::completed(image, &row).unwrap_or(row);
     let must_leave = |id: &BrokerId| quarantine::applies(image, &row, *id);
     let is_still_paused = row.leader.is_none()
         && !row.isr.is_empty()
         && kept_leaders::paused_leader(image, old).is_some();
-    if is_still_paused || (row.leader.is_some() && row.isr.iter().any(must_leave)) {
+    let needs_election =
+        |leader| gaps::must_yield(image, &row, leader) || row.isr.iter().any(must_leave);
+    if is_still_paused || row.leader.is_some_and(needs_election) {
         let new = elect(image, &row, |id| row.is_in_sync(id));
         row = with_leader_and_isr(image, &row, new);
         row = reassignment::completed(image, &row).unwrap_or(row);
@@ -125,7 +127,8 @@ pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Optio
 ///    the partition does not track those. Either way, the first one to return can lead.
 ///
 /// Rules 3 and 4 are skipped where the controller compares logs. See [`longest_log`]. Within a
-/// rule, brokers on probation or in quarantine come last.
+/// rule, brokers on probation or in quarantine come last, and only replicas with a [gap](gaps)
+/// come after them.
 pub(crate) fn elect(
     image: &Image,
     partition: &Partition,
@@ -145,10 +148,17 @@ pub(crate) fn elect(
     let is_active = |id: BrokerId| is_available(id) && !is_replaced(id);
     let first_active = |may_lead: &dyn Fn(BrokerId) -> bool| {
         let replicas = partition.replicas.iter().copied();
-        image.first_choice(replicas.filter(|broker| may_lead(*broker) && is_active(*broker)))
+        let active = replicas.filter(|broker| may_lead(*broker) && is_active(*broker));
+        let complete = active
+            .clone()
+            .filter(|broker| !image.has_gap(partition, *broker));
+        image
+            .first_choice(complete)
+            .or_else(|| image.first_choice(active))
     };
     let in_sync = |broker| partition.is_in_sync(broker);
-    let current = kept_leaders::leader_of(image, partition).filter(|leader| is_active(*leader));
+    let current = kept_leaders::leader_of(image, partition)
+        .filter(|leader| is_active(*leader) && !gaps::must_yield(image, partition, *leader));
     if let Some(leader) = current.or_else(|| first_active(&in_sync)) {
         let members = partition.isr.iter().copied();
         return LeaderAndIsr {

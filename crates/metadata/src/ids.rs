@@ -151,6 +151,8 @@ impl FeatureLevel {
     pub const DEPARTURES: Self = Self(10);
     /// The level that stores bounds on the logs of replicas that are out of sync.
     pub const CEILINGS: Self = Self(11);
+    /// The level that keeps a replica with a gap in its log from leading.
+    pub const GAPS: Self = Self(11);
     /// The level that stores whether the controller's connection to the brokers has worked.
     pub const UNLIMITED_WAIT: Self = Self(11);
     /// The level at which a replica is dropped only after one that stays has shown that it is alive.

@@ -19,6 +19,7 @@ pub(crate) mod record_offsets;
 mod registration;
 pub(crate) mod removal_offsets;
 pub(crate) mod repeated_credentials;
+pub(crate) mod replica_rows;
 mod scram;
 pub(crate) mod served;
 #[cfg(test)]

@@ -13,7 +13,7 @@
 //! - `liveness` and `balance`: broker sessions and periodic elections on the controller.
 //! - `quarantine`: keeping a sick broker out of its partitions.
 //! - `kept_leaders`: the partitions that a safe quarantine moves only on evidence.
-//! - `longest_log` and `ceilings`: how the controller chooses the leader in an unclean election.
+//! - `longest_log`, `ceilings` and `gaps`: how the controller chooses the leader in an unclean election.
 //! - `min_isr`, `throttle` and `undo`: the configs that change during a copy, and are restored.
 //! - `moves`: the jobs that move replicas.
 //! - `size`, `budget` and `dedup_limits`: memory estimates and limits.
@@ -45,6 +45,7 @@ mod envelope;
 pub mod events;
 #[cfg(any(test, feature = "fixtures"))]
 pub mod fixtures;
+mod gaps;
 mod group;
 mod hash;
 mod health;
@@ -102,7 +103,7 @@ pub use names::{
     AppId, ClusterId, FlagName, Host, IdempotencyKey, ListenerName, Principal, Rack, ResourceName,
     SecurityProtocol, TopicName,
 };
-pub use partition::{Eligible, LeaderRecovery, Partition, PartitionKey, Reassignment};
+pub use partition::{Eligible, LeaderRecovery, Partition, PartitionKey, Reassignment, ReplicaKey};
 pub use property::Property;
 pub use rejection::{Rejection, RejectionCause, RejectionCode};
 pub use reply::{

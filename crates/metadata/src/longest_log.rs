@@ -26,6 +26,8 @@ pub struct Gap {
     /// The epoch of the record before it, or `None` if there is none.
     pub epoch: Option<LeaderEpoch>,
     pub offset: u64,
+    /// The offset after the log's last record. It equals `offset` if no record follows the gap.
+    pub records_end: u64,
 }
 
 impl LogEnd {

@@ -8,6 +8,9 @@ use crate::wire::{DecodeError, Wire, wire_choice, wire_struct};
 /// Identifies a partition. Keys sort by topic ID, then by partition ID.
 pub type PartitionKey = (TopicId, PartitionId);
 
+/// Identifies one replica of a partition.
+pub type ReplicaKey = (PartitionKey, BrokerId);
+
 /// Whether the leader may have lost acknowledged records (KIP-704).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LeaderRecovery {

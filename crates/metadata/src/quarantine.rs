@@ -230,10 +230,12 @@ pub fn is_exempt(image: &Image, partition: &Partition) -> bool {
 /// Whether the broker must leave the partition to the other replicas, if one of them can lead. A
 /// replica that is being added is never exempt, or the move would complete onto a sick broker.
 pub(crate) fn applies(image: &Image, partition: &Partition, broker: BrokerId) -> bool {
-    image.is_quarantined(broker)
-        && !(is_exempt(image, partition) && partition.original().contains(&broker))
-        && !keeps_coordinator(image, partition, broker)
-        && !kept_leaders::is_kept(image, partition, broker)
+    let stays = || {
+        (is_exempt(image, partition) && partition.original().contains(&broker))
+            || keeps_coordinator(image, partition, broker)
+            || kept_leaders::is_kept(image, partition, broker)
+    };
+    image.is_quarantined(broker) && !stays()
 }
 
 /// Whether an automatic quarantine has left the broker a partition of [`TRANSACTION_STATE`] to lead.

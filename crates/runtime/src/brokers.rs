@@ -186,9 +186,10 @@ impl BrokerClient {
         self.log_ends.as_ref()?.error(broker)
     }
 
-    /// Whether the controller is known to fail to get some of an online broker's log ends.
-    pub fn lacks_log_ends(&self, broker: &Broker) -> bool {
-        self.log_end_error(broker).is_some() || self.denied_rights(broker).is_some()
+    /// Returns the online brokers that have not reported a log end which an election needs.
+    pub fn unanswered(&self) -> Arc<BTreeSet<BrokerId>> {
+        let client = self.log_ends.as_ref();
+        client.map_or_default(|client| client.unanswered.load_full())
     }
 
     /// Tests the rights on the topics that have changed, and returns the brokers for which it is

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use dmq_metadata::ceilings::{Ceiling, ReplicaKey, is_absent};
+use dmq_metadata::ceilings::{Ceiling, is_absent};
 use dmq_metadata::longest_log::{LogEnd, applies};
-use dmq_metadata::{BrokerId, FeatureLevel, Image, LeaderEpoch, Partition, ReplicaCeiling};
+use dmq_metadata::{
+    BrokerId, FeatureLevel, Image, LeaderEpoch, Partition, ReplicaCeiling, ReplicaKey,
+};
 
 use super::Questions;
 

@@ -7,7 +7,8 @@ use dmq_metadata::longest_log::{
     Coverage, LogChoice, applies, awaits_eligible, candidates, epochs, has_fallback,
 };
 use dmq_metadata::{
-    BrokerId, Image, LeaderEpoch, Operation, Partition, PartitionKey, TopicId, balance,
+    BrokerId, FeatureLevel, Image, LeaderEpoch, Operation, Partition, PartitionKey, ReplicaGap,
+    TopicId, balance,
 };
 
 use super::{LogEnds, Questions};
@@ -72,22 +73,45 @@ impl Elector {
         self.ends.missing(image, &keys)
     }
 
-    /// Returns the elections that have all their log ends, or need not wait for them any longer.
-    /// `timeout` applies only to topics that allow unclean elections.
-    pub(super) fn due(&self, image: &Image, now: Duration, timeout: Duration) -> Vec<Operation> {
-        let election = |(key, wait): (&PartitionKey, &Wait)| {
-            let partition = image.partition(key.0, key.1)?;
-            if partition.leader_epoch != wait.leader_epoch || !is_automatic(image, partition) {
-                return None;
+    /// Returns the online brokers whose responses the waiting partitions still need.
+    pub(super) fn unanswered(&self, image: &Image) -> BTreeSet<BrokerId> {
+        let keys: Vec<PartitionKey> = self.waits.iter().flatten().map(|(key, _)| *key).collect();
+        self.ends.missing(image, &keys).into_keys().collect()
+    }
+
+    /// Returns the gaps to record, and the elections that have all their log ends or need not wait for
+    /// them any longer. `timeout` applies only to topics that allow unclean elections.
+    pub(super) fn due(
+        &self,
+        image: &Image,
+        now: Duration,
+        timeout: Duration,
+    ) -> (Vec<ReplicaGap>, Vec<Operation>) {
+        let (mut gaps, mut elections) = (Vec::new(), Vec::new());
+        for (key, wait) in self.waits.iter().flatten() {
+            let partition = image.partition(key.0, key.1).filter(|partition| {
+                partition.leader_epoch == wait.leader_epoch && is_automatic(image, partition)
+            });
+            let Some(partition) = partition else {
+                continue;
+            };
+            let is_over = |choice: &LogChoice| {
+                let waited = wait.since.map(|since| now.saturating_sub(since));
+                let limit = self.limit(image, partition, wait, *choice, timeout);
+                has_fallback(image, partition) && limit.is_some() && waited >= limit
+            };
+            let choice = self.ends.choose(image, partition);
+            let choice =
+                choice.filter(|choice| choice.coverage == Coverage::Complete || is_over(choice));
+            if image.feature_level() >= FeatureLevel::GAPS {
+                let winner = choice.map(|choice| choice.broker);
+                gaps.extend(self.ends.new_gaps(image, partition, winner));
             }
-            let choice = self.ends.choose(image, partition)?;
-            let is_due = choice.coverage == Coverage::Complete
-                || (has_fallback(image, partition)
-                    && now.saturating_sub(wait.since?)
-                        >= self.limit(image, partition, wait, choice, timeout)?);
-            is_due.then(|| balance::unclean_election(image, partition, Some(choice)))
-        };
-        self.waits.iter().flatten().filter_map(election).collect()
+            if choice.is_some() {
+                elections.push(balance::unclean_election(image, partition, choice));
+            }
+        }
+        (gaps, elections)
     }
 
     /// Returns how long the missing log ends are worth waiting for, or `None` if there is no limit.
@@ -118,8 +142,14 @@ impl Elector {
         // Whatever keeps the controller from the online brokers would keep it from the others.
         let is_cut_off = candidates(image, partition)
             .all(|id| self.failures.unreachable.contains(&id) && end(id).is_none());
-        if is_cut_off || !partition.replicas.iter().copied().any(is_missing) {
+        let mut missing = partition.replicas.clone();
+        missing.retain(|id| is_missing(*id));
+        if is_cut_off || missing.is_empty() {
             Some(Duration::ZERO)
+        } else if missing.into_iter().all(has_nothing_to_add) {
+            // These are online and may have copied more, but whatever kept them out of sync may also
+            // keep them from responding.
+            Some(SHORT_WAIT)
         } else if is_failover || is_denied {
             Some(SHORT_WAIT.min(timeout))
         } else {

@@ -4,15 +4,19 @@
 //! extends that log. A later epoch alone proves nothing: its records may never have been committed,
 //! while a leader after it has committed older ones at the same offsets.
 //!
-//! A log with a gap that another replica can fill counts as ending at that gap.
+//! A log with a gap counts as ending there if another has all its records. Otherwise it may win, so
+//! that the others copy the records after its gap before one of them takes over.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use dmq_metadata::longest_log::{
-    Coverage, Epochs, LogChoice, LogEnd, Question, candidates, epochs, returned_leader,
+    Coverage, Epochs, Gap, LogChoice, LogEnd, Question, candidates, epochs, returned_leader,
 };
-use dmq_metadata::{BrokerId, Departure, Image, LeaderEpoch, Partition, PartitionKey, minimum_isr};
+use dmq_metadata::{
+    BrokerId, Departure, Image, LeaderEpoch, Partition, PartitionKey, ReplicaGap,
+    leaders_minimum_isr,
+};
 
 /// The log ends that brokers have reported.
 #[derive(Clone, Debug, Default)]
@@ -94,7 +98,7 @@ impl LogEnds {
             // If the others could commit records by themselves, these logs may be days behind,
             // whereas the last leader lacks only what it had not flushed.
             let others = partition.replicas.len() - with_data;
-            unknown_leader.filter(|_| others >= minimum_isr(image, partition))
+            unknown_leader.filter(|_| others >= leaders_minimum_isr(image, partition))
         };
         let (best, undecided) = self.compare(image, partition);
         let is_complete = known.len() == partition.replicas.len() && undecided.is_empty();
@@ -114,14 +118,47 @@ impl LogEnds {
         })
     }
 
-    /// Returns the known logs of the candidates, without gaps. A gap that no other log fills costs
-    /// nothing, so the records after it count.
-    fn comparable(&self, image: &Image, partition: &Partition) -> Vec<(BrokerId, LogEnd)> {
+    /// Returns the replicas that lack records which another has, or will once `winner` leads, and that
+    /// are not known to yet.
+    pub(super) fn new_gaps(
+        &self,
+        image: &Image,
+        partition: &Partition,
+        winner: Option<BrokerId>,
+    ) -> Vec<ReplicaGap> {
+        let (logs, complete_to) = self.known(image, partition);
+        let has_gap = |end: &LogEnd| end.gap.is_some_and(|gap| gap.offset < complete_to);
+        // A shorter log would skip the winner's gap when it catches up.
+        let is_inherited = logs
+            .iter()
+            .any(|(id, end)| Some(*id) == winner && has_gap(end));
+        let gap = |&(broker_id, end): &(BrokerId, LogEnd)| {
+            let offset = end.before_gap().offset;
+            let lacks_records = has_gap(&end) || (is_inherited && offset < complete_to);
+            (lacks_records && !image.has_gap(partition, broker_id)).then_some(ReplicaGap {
+                topic_id: partition.topic_id,
+                partition_id: partition.partition_id,
+                broker_id,
+                offset,
+            })
+        };
+        logs.iter().filter_map(gap).collect()
+    }
+
+    /// Returns the known logs of the candidates, and the furthest that any reaches without a gap.
+    fn known(&self, image: &Image, partition: &Partition) -> (Vec<(BrokerId, LogEnd)>, u64) {
         let known = |id| Some((id, self.get(image, partition, id)?));
-        let mut logs: Vec<_> = candidates(image, partition).filter_map(known).collect();
+        let logs: Vec<_> = candidates(image, partition).filter_map(known).collect();
         let complete_to = logs.iter().map(|(_, end)| end.before_gap().offset).max();
+        (logs, complete_to.unwrap_or_default())
+    }
+
+    /// Returns the known logs of the candidates, each with the end that counts.
+    fn comparable(&self, image: &Image, partition: &Partition) -> Vec<(BrokerId, LogEnd)> {
+        let (mut logs, complete_to) = self.known(image, partition);
+        let is_surpassed = |gap: Gap| gap.offset < complete_to && gap.records_end <= complete_to;
         for (_, end) in &mut logs {
-            *end = if Some(end.before_gap().offset) < complete_to {
+            *end = if end.gap.is_some_and(is_surpassed) {
                 end.before_gap()
             } else {
                 LogEnd::new(end.epoch, end.offset)

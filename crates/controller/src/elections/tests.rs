@@ -8,7 +8,7 @@ use dmq_metadata::events::EventKind;
 use dmq_metadata::fixtures::{
     Cluster, assigned, brokers, by_name, kafka_broker, reassign, serving_at, set,
 };
-use dmq_metadata::longest_log::{Gap, LogEnd};
+use dmq_metadata::longest_log::LogEnd;
 use dmq_metadata::reassignment::waits;
 use dmq_metadata::{
     AssignDirectories, Batch, BrokerId, BrokerIncarnation, Command, DirectoryAssignment,
@@ -24,6 +24,7 @@ use crate::removals::Removals;
 
 mod ceilings;
 mod divergence;
+mod gaps;
 mod rounds;
 
 const TIMEOUT: u64 = 60;
@@ -281,30 +282,6 @@ fn of_replicas_that_left_together_the_longest_log_wins() {
 }
 
 #[test]
-fn log_with_a_gap_wins_only_if_no_other_fills_it() {
-    let gapped = |from, offset| LogEnd {
-        gap: Some(Gap {
-            epoch: end(0, from).epoch,
-            offset: from,
-        }),
-        ..end(0, offset)
-    };
-    for (logs, winner) in [
-        ([gapped(52, 99), end(0, 98), end(0, 97)], 2),
-        ([gapped(52, 98), end(0, 40), end(0, 98)], 3),
-        ([gapped(0, 98), end(0, 1), end(0, 0)], 2),
-        ([gapped(52, 99), gapped(60, 98), end(0, 55)], 2),
-        ([end(0, 52), end(0, 40), gapped(52, 99)], 3),
-        ([gapped(52, 103), gapped(52, 108), end(0, 40)], 2),
-    ] {
-        let mut scene = Scene::new();
-        scene.logs = logs.map(Some);
-        scene.crash(&[1, 2, 3]);
-        assert_eq!(scene.tick(0), Some(winner), "{logs:?}");
-    }
-}
-
-#[test]
 fn timeout_of_a_topic_that_allows_unclean_elections_elects_by_what_is_known() {
     let (partial, skipped) = ("that responded", "; 1 did not compare logs");
     for (offsets, winner, event) in [
@@ -342,7 +319,6 @@ fn unregistered_replica_is_not_awaited() {
     scene.crash(&[1, 2]);
     scene.run(Command::UnregisterBroker(UnregisterBroker {
         broker_id: BrokerId(3),
-        force: true,
     }));
     assert_eq!(scene.tick(0), Some(2));
 }

@@ -124,6 +124,7 @@ fn of_property(level: FeatureLevel, row: &Property) -> Option<Record<'_>> {
         | KafkaValue::Served(_)
         | KafkaValue::ComparisonWorked
         | KafkaValue::Ceiling(..)
+        | KafkaValue::Gap(..)
         | KafkaValue::RemovalOffset(..)
         | KafkaValue::IntactCredentials(_)
         | KafkaValue::Unchecked(_) => return None,

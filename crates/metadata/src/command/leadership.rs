@@ -76,6 +76,7 @@ impl Command {
             | Self::SetFeatureLevel(_)
             | Self::SetFlags(_)
             | Self::SetCeilings(_)
+            | Self::RecordGaps(_)
             | Self::SetCordon(_)
             | Self::DemoteBroker(_)
             | Self::CordonDirectories(_)

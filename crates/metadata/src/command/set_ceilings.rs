@@ -30,13 +30,7 @@ pub struct ReplicaCeiling {
 
 impl Body for SetCeilings {
     fn check(&self) -> Result<(), Rejection> {
-        let count = self.replicas.len();
-        if count <= OPERATIONS_MAX {
-            return Ok(());
-        }
-        let rule = format!("must name at most {OPERATIONS_MAX} replicas");
-        let code = RejectionCode::InvalidRequest;
-        Err(Rejection::new(code, "replicas", count, &rule))
+        check_count(self.replicas.len())
     }
 
     #[cfg(test)]
@@ -49,6 +43,18 @@ impl Body for SetCeilings {
             ceiling: Ceiling::parse("5 900 4")?,
         }];
         Some((Self { replicas }, Reply::KafkaUpdated(1)))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        let replicas = vec![ReplicaCeiling {
+            topic_id: crate::fixtures::topic_id("a"),
+            partition_id: PartitionId(rng.scaled(2)),
+            partition_epoch: PartitionEpoch(rng.scaled(4)),
+            broker_id: BrokerId(rng.scaled(6)),
+            ceiling: Ceiling::parse(rng.pick(&["0 0", "1 7 0"])?)?,
+        }];
+        Some(Self { replicas })
     }
 }
 
@@ -68,6 +74,15 @@ impl SetCeilings {
         let changes = self.replicas.iter().filter_map(change);
         Ok(Decision::for_kafka(changes.collect()))
     }
+}
+
+pub(super) fn check_count(replicas: usize) -> Result<(), Rejection> {
+    if replicas <= OPERATIONS_MAX {
+        return Ok(());
+    }
+    let rule = format!("must name at most {OPERATIONS_MAX} replicas");
+    let code = RejectionCode::InvalidRequest;
+    Err(Rejection::new(code, "replicas", replicas, &rule))
 }
 
 wire_struct! { SetCeilings = SetCeilings { replicas } }

@@ -218,6 +218,8 @@ fn obstacle(
         Some(("has its replica in an offline log directory", None))
     } else if !partition.is_in_sync(broker) {
         Some(("is not in sync", None))
+    } else if image.has_gap(partition, broker) {
+        Some(("has a gap in its log", None))
     } else {
         None
     }

@@ -50,6 +50,7 @@ impl Command {
             Self::AlterClientQuotas(it) => SECURITY_ROWS * it.entities.len(),
             Self::AdoptReplicas(it) => it.partitions.len(),
             Self::DropReplicas(it) => it.confirmations.len(),
+            Self::RecordGaps(gaps) => gaps.replicas.len(),
             Self::SetCeilings(set) => set.replicas.len(),
             Self::UnregisterBroker(_) => UNBOUNDED,
             _ => 0,

@@ -10,7 +10,7 @@ use imbl::OrdMap;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::Image;
-use crate::ceilings::{self, Ceiling, ReplicaKey};
+use crate::ceilings::Ceiling;
 use crate::ids::{BrokerId, DirectoryId, FeatureLevel, TopicId};
 use crate::kafka::broker_min_isr::{BROKER_MIN_ISR, BrokerMinimums};
 use crate::kafka::elections::{
@@ -18,9 +18,11 @@ use crate::kafka::elections::{
 };
 use crate::kafka::holds::{HOLDS, UNCHECKED};
 use crate::kafka::lost_offsets::{ABANDONED_OFFSETS, LOST_OFFSETS};
+use crate::kafka::replica_rows::{CEILINGS, GAPS};
 use crate::kafka::served::SERVED;
 use crate::kafka::voters::{ID_BASE, VOTERS};
 use crate::kafka::{Acl, DelegationToken, Hold, KafkaValue, Quota, ScramCredential, Voter};
+use crate::partition::ReplicaKey;
 use crate::property::Property;
 use crate::row::StateHash;
 use crate::scope::{PropertyKey, Scope};
@@ -48,6 +50,7 @@ pub(crate) struct KafkaState {
     pub(crate) compares_logs: bool,
     pub(crate) has_comparison_worked: bool,
     pub(crate) ceilings: OrdMap<ReplicaKey, Ceiling>,
+    pub(crate) gaps: OrdMap<ReplicaKey, u64>,
     pub(crate) unclean_elections: Option<Arc<UncleanElections>>,
     pub(crate) served: Arc<[DirectoryId]>,
 }
@@ -129,6 +132,7 @@ impl Image {
             Some(KafkaValue::LogComparison) => kafka.compares_logs = true,
             Some(KafkaValue::ComparisonWorked) => kafka.has_comparison_worked = true,
             Some(KafkaValue::Ceiling(key, ceiling)) => _ = kafka.ceilings.insert(key, ceiling),
+            Some(KafkaValue::Gap(key, offset)) => _ = kafka.gaps.insert(key, offset),
             Some(KafkaValue::UncleanElections(it)) => kafka.unclean_elections = Some(it),
             Some(KafkaValue::Served(directories)) => kafka.served = directories,
             // These are read too rarely to keep them parsed.
@@ -161,8 +165,11 @@ impl Image {
             (Scope::Kafka, UNCLEAN_ELECTIONS) => kafka.unclean_elections = None,
             (Scope::Kafka, SERVED) => kafka.served = Arc::default(),
             (Scope::Kafka, COMPARISON_WORKED) => kafka.has_comparison_worked = false,
-            (Scope::Kafka, name) if let Some(replica) = ceilings::parse_name(name) => {
+            (Scope::Kafka, name) if let Some(replica) = CEILINGS.parse(name) => {
                 kafka.ceilings.remove(&replica);
+            }
+            (Scope::Kafka, name) if let Some(replica) = GAPS.parse(name) => {
+                kafka.gaps.remove(&replica);
             }
             _ => {}
         }

@@ -9,11 +9,13 @@ use super::holds::{self, HOLDS, UNCHECKED};
 use super::lost_offsets::{self, ABANDONED_OFFSETS, LOST_OFFSETS};
 use super::removal_offsets;
 use super::repeated_credentials::INTACT;
+use super::replica_rows::{CEILINGS, GAPS};
 use super::served::{self, SERVED};
 use super::voters::{self, ID_BASE, VOTERS};
 use super::{Acl, DelegationToken, Hold, Quota, ScramCredential, Voter, features};
-use crate::ceilings::{self, Ceiling, ReplicaKey};
+use crate::ceilings::Ceiling;
 use crate::ids::{BrokerId, DirectoryId};
+use crate::partition::ReplicaKey;
 use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::{PropertyKey, Scope};
@@ -41,6 +43,7 @@ pub enum KafkaValue {
     LogComparison,
     ComparisonWorked,
     Ceiling(ReplicaKey, Ceiling),
+    Gap(ReplicaKey, u64),
     UncleanElections(Arc<UncleanElections>),
     /// In ID order.
     Served(Arc<[DirectoryId]>),
@@ -102,10 +105,13 @@ impl KafkaValue {
                 let parsed = removal_offsets::parse(name, value);
                 parsed.map(|(broker, end)| Self::RemovalOffset(broker, end))
             }
-            (Scope::Kafka, _) => {
-                let parsed = ceilings::parse_name(name).zip(Ceiling::parse(value));
-                parsed.map(|(replica, ceiling)| Self::Ceiling(replica, ceiling))
+            (Scope::Kafka, _) if let Some(replica) = CEILINGS.parse(name) => {
+                Ceiling::parse(value).map(|ceiling| Self::Ceiling(replica, ceiling))
             }
+            (Scope::Kafka, _) if let Some(replica) = GAPS.parse(name) => {
+                value.parse().ok().map(|offset| Self::Gap(replica, offset))
+            }
+            (Scope::Kafka, _) => None,
             (Scope::Undo, _) if Undo::parse(name, value).is_none() => None,
             _ => return Ok(None),
         };

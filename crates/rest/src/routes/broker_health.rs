@@ -113,6 +113,7 @@ fn connection(
         state: connection_state(client, image),
         is_automatic: client.is_automatic(),
         log_end_errors: errors.collect(),
+        unanswered: BTreeSet::clone(&client.unanswered()),
         denied: denied.collect(),
         untested,
         unconfirmed: unconfirmed.map(|it| it.id).collect(),

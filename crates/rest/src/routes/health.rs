@@ -89,16 +89,11 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
         let (view, sizes) = (Arc::clone(&view), app.brokers.latest_sizes());
         let is_degraded = states.is_none_or(|it| it.under_replicated > 0);
         // Not on the scan thread, because a scrape must not queue behind listings.
-        let brokers = app.brokers.clone();
+        let unanswered = app.brokers.unanswered();
         let scan = tokio::task::spawn_blocking(move || {
             let image = &view.image;
-            let is_failing = |id| {
-                image
-                    .broker(id)
-                    .is_some_and(|row| brokers.lacks_log_ends(row))
-            };
             let directories = log_directories(image, &sizes, is_degraded);
-            (directories, Waiting::of(image, is_failing))
+            (directories, Waiting::of(image, &unanswered))
         });
         (directories, waiting) = scan
             .await

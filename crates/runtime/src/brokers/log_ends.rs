@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use dmq_controller::elections::{ConnectionSettings, Found, Questions, SHORT_WAIT};
 use dmq_kafka::client::advice::grant_on_topics;
 use dmq_kafka::client::log_ends::Inquiry;
@@ -34,6 +35,8 @@ pub(crate) struct LogEndClient {
     pub(super) client: Client,
     /// Whether a broker has ever served the requests of a comparison.
     pub(super) has_worked: AtomicBool,
+    /// The online brokers that had not reported all their log ends after the elections' last round.
+    pub(crate) unanswered: ArcSwap<BTreeSet<BrokerId>>,
     errors: Mutex<BTreeMap<BrokerId, (BrokerEpoch, String)>>,
     /// Until when an election needs the whole quota that a broker allows the controller.
     reserved_until: Mutex<BTreeMap<BrokerId, Duration>>,
@@ -75,6 +78,7 @@ impl LogEndClient {
             interval: config.interval,
             client: Client::new(config, cluster),
             has_worked: AtomicBool::new(false),
+            unanswered: ArcSwap::default(),
             errors: Mutex::default(),
             reserved_until: Mutex::default(),
         }
@@ -242,7 +246,6 @@ impl LogEndClient {
             progress.send_modify(|progress| progress.stage = Stage::Slow);
         };
         let publish = |inquiry: &mut Inquiry| {
-            log_gaps(image, broker.id, &inquiry.ends);
             progress.send_modify(|progress| progress.ends.append(&mut inquiry.ends));
             if inquiry.backoff() >= SHORT_WAIT {
                 let until = uptime() + inquiry.backoff() + SHORT_WAIT;
@@ -278,21 +281,6 @@ fn lasting(image: &Image, questions: &[Question]) -> BTreeMap<Question, LeaderEp
         (partition.leader.is_none()).then_some((*question, partition.leader_epoch))
     };
     questions.iter().filter_map(with_epoch).collect()
-}
-
-fn log_gaps(image: &Image, broker: BrokerId, ends: &[(Question, LogEnd)]) {
-    for (question, end) in ends {
-        let (topic, partition) = question.key;
-        if let Some((gap, topic)) = end.gap.zip(image.topic_by_id(topic)) {
-            tracing::warn!(
-                broker = broker.0,
-                topic = %topic.name,
-                partition = partition.0,
-                offset = gap.offset,
-                "a replica's log has a gap, which Kafka does not repair"
-            );
-        }
-    }
 }
 
 fn denial(image: &Image, denied: &BTreeSet<TopicId>) -> Option<String> {

@@ -61,12 +61,11 @@ async fn round(
         .await;
     let latest = Moment::of(handle);
     let finish = move || {
-        (
-            elections.finish_round(asked.local(), found, latest.local()),
-            elections,
-        )
+        let due = elections.finish_round(asked.local(), found, latest.local());
+        (due, elections.unanswered(&latest.view.image), elections)
     };
-    let (due, elections) = blocking(finish).await?;
+    let (due, unanswered, elections) = blocking(finish).await?;
+    client.unanswered.store(Arc::new(unanswered));
     commit(tenure, due).await;
     Ok(elections)
 }

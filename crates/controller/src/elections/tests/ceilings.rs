@@ -2,13 +2,13 @@
 
 use dmq_ids::Rng;
 use dmq_metadata::fixtures::{assigned, by_name, kafka_broker, reassign, set};
-use dmq_metadata::longest_log::{Gap, LogEnd};
 use dmq_metadata::{
     BrokerId, BrokerIncarnation, Command, DeleteTopic, DirectoryId, Election, LogIndex,
     MIN_INSYNC_REPLICAS, start_new_history_at,
 };
 use uuid::Uuid;
 
+use super::gaps::gapped;
 use super::{Scene, TIMEOUT, UNCLEAN, YEAR, elect, end};
 use crate::elections::LogEnds;
 
@@ -60,11 +60,7 @@ fn log_with_a_gap_below_the_ceiling_waits() {
     for (offset, leader) in [(4, None), (5, Some(1))] {
         let mut scene = Scene::with_lonely_leader(5);
         scene.crash_leader(9);
-        let epoch = end(0, offset).epoch;
-        scene.logs[0] = Some(LogEnd {
-            gap: Some(Gap { epoch, offset }),
-            ..end(0, 9)
-        });
+        scene.logs[0] = Some(gapped(offset, offset, 9));
         assert_eq!(scene.wait(10), leader);
     }
 }
@@ -109,9 +105,28 @@ fn running_replica_is_awaited_unless_it_was_out_of_sync_for_a_minute() {
 }
 
 #[test]
+fn running_replica_that_does_not_respond_is_named_and_awaited_only_if_it_may_have_more() {
+    for (after, leader) in [(5, Some(1)), (4, None)] {
+        let mut scene = Scene::new();
+        scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
+        scene.cluster.set_isr("t", 0, &[1]);
+        scene.logs = [Some(end(0, 5)), Some(end(0, 2)), None];
+        assert_eq!([scene.tick(1), scene.tick(61)], [Some(1); 2]);
+        scene.cluster.fence(1);
+        scene.register(1);
+        scene.logs[0] = Some(end(0, after));
+        scene.cluster.unfence(1);
+        assert_eq!(scene.tick(70), None);
+        let unanswered = scene.elections.unanswered(&scene.cluster.image);
+        assert_eq!(unanswered, [BrokerId(3)].into());
+        assert_eq!(scene.wait(70), leader);
+    }
+}
+
+#[test]
 fn ceiling_ends_when_its_replica_returns_rejoins_or_leaves() {
     let changes: [fn(&mut Scene); 4] = [
-        |scene| scene.cluster.unfence(2),
+        |scene| drop(scene.cluster.unfence(2)),
         |scene| scene.cluster.set_isr("t", 0, &[1, 3]),
         |scene| {
             scene.run(reassign("t", 0, &[1, 3]));
@@ -174,7 +189,9 @@ fn leaders_are_asked_once_and_with_a_backoff_if_that_fails() {
         scene.logs[0] = response;
         let asks = |second: &u64| {
             let (questions, commands) = scene.round(*second);
-            commands.into_iter().for_each(|command| scene.run(command));
+            for command in commands {
+                scene.run(command);
+            }
             !questions.is_empty()
         };
         assert_eq!((1..100).filter(asks).count(), rounds);

@@ -158,7 +158,11 @@ impl Report {
         let LogEnd { epoch, offset, .. } = self.claimed.prefix(self.found).log_end(epochs, None);
         let has_gap = up_to.is_none() && self.found < self.claimed.end();
         LogEnd {
-            gap: has_gap.then_some(Gap { epoch, offset }),
+            gap: has_gap.then_some(Gap {
+                epoch,
+                offset,
+                records_end: offset,
+            }),
             ..self.claimed.log_end(epochs, up_to)
         }
     }

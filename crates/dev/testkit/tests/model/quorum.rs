@@ -364,6 +364,9 @@ impl Quorum {
         {
             self.cluster.expect(ceilings);
         }
+        // The model leaves out what a gap does after the election.
+        self.proposed
+            .retain(|command| !matches!(command, Command::RecordGaps(_)));
         let mut commands = self.proposed.clone();
         if let Some(update) = commands.iter_mut().flat_map(Command::elections_mut).next() {
             self.summary.proposal = Some(self.summary.election(update.election));

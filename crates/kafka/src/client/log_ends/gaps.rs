@@ -114,6 +114,7 @@ impl GapSearch {
                 let earliest = Gap {
                     epoch: None,
                     offset: self.start,
+                    records_end: self.end,
                 };
                 let next = batch.map_or(self.end, |batch| batch.start);
                 (earliest, offset, next.min(self.end))
@@ -128,6 +129,7 @@ impl GapSearch {
                     epoch: batch.epoch,
                     // The bounds make every search end, whatever a broker returns.
                     offset: batch.end.clamp(offset + 1, latest),
+                    records_end: self.end,
                 };
                 (earliest, latest, resumes_at)
             }
@@ -151,8 +153,17 @@ impl GapSearch {
         // Probes hit a shorter hole only by chance. It must not count against one replica while it
         // goes unnoticed in another.
         if resumes_at - earliest.offset >= self.end - resumes_at {
+            let last = if resumes_at < self.end {
+                self.end
+            } else {
+                earliest.offset
+            };
+            let records_end = self.found.map_or(last, |later| later.records_end);
+            self.found = Some(Gap {
+                records_end,
+                ..earliest
+            });
             self.end = earliest.offset;
-            self.found = Some(earliest);
         }
         self.probe_below(earliest.offset);
     }
@@ -220,6 +231,11 @@ mod tests {
             let expected = Gap {
                 epoch: first.checked_sub(1).map(LeaderEpoch),
                 offset: hole.start,
+                records_end: if hole.end < log.end {
+                    log.end
+                } else {
+                    hole.start
+                },
             };
             let counts = hole.end - hole.start >= log.end - hole.end;
             let (gap, _) = search(&batches, log, false);
@@ -232,7 +248,7 @@ mod tests {
     #[test]
     fn earliest_of_several_gaps_counts() {
         let (gap, _) = search(&[0..5, 30..40], 0..100, false);
-        assert_eq!(gap.map(|gap| gap.offset), Some(5));
+        assert_eq!(gap.map(|gap| (gap.offset, gap.records_end)), Some((5, 40)));
     }
 
     #[test]

@@ -300,3 +300,84 @@ fn question_up_to_an_epoch_takes_one_fetch() {
         assert_eq!(inquiry.ends.first().map(|(_, end)| *end), expected);
     }
 }
+
+/// A log of ten batches with one record each, of which only the first `kept` are left.
+#[derive(Clone, Copy)]
+struct TornLog {
+    kept: i64,
+    batch_bytes: usize,
+}
+
+impl TornLog {
+    const END: i64 = 10;
+
+    fn batch(self, offset: i64) -> Option<Vec<u8>> {
+        let length = u32::try_from(self.batch_bytes).unwrap().to_be_bytes();
+        let mut batch = [&offset.to_be_bytes()[..], &length, &[0; 4], &[2]].concat();
+        batch.resize(self.batch_bytes, 0);
+        (offset < self.kept).then_some(batch)
+    }
+}
+
+/// Responds as a broker does: only the first batch of a response may exceed its partition's limit.
+fn serve_probes(request: &FetchRequest, logs: &[TornLog]) -> Vec<u8> {
+    assert_eq!(request.replica_id.0, -3);
+    let mut is_first = true;
+    let partitions = request.topics[0].partitions.iter().map(|asked| {
+        let limit = usize::try_from(asked.partition_max_bytes).unwrap();
+        let log = logs[usize::try_from(asked.partition).unwrap()];
+        let batch = log.batch(asked.fetch_offset);
+        let batch = batch.filter(|batch| is_first || batch.len() <= limit);
+        is_first &= batch.is_none();
+        PartitionData::default()
+            .with_partition_index(asked.partition)
+            .with_records(Some(batch.unwrap_or_default().into()))
+    });
+    let topic = FetchableTopicResponse::default()
+        .with_topic(TopicName("t".into()))
+        .with_partitions(partitions.collect());
+    let all = FetchResponse::default().with_responses(vec![topic]);
+    response::<FetchRequest>(&all, FETCH_VERSION)
+}
+
+#[test]
+fn batch_that_does_not_fit_a_response_is_never_taken_for_a_gap() {
+    const KEPT_BYTES: usize = 300_000;
+    for seed in 0..50 {
+        let mut rng = dmq_ids::Rng::new(seed);
+        let mut draw = |_| TornLog {
+            kept: *rng.pick(&[0, 4, 9, 10, 10, 10]).unwrap(),
+            batch_bytes: *rng.pick(&[70, 70, 20_000, 400_000]).unwrap(),
+        };
+        let logs: Vec<TornLog> = (0..8).map(&mut draw).collect();
+        let mut inquiry = Inquiry::default();
+        let mut starts = Vec::new();
+        for id in 0..8 {
+            let log = Unchecked {
+                question: (TopicId::default(), PartitionId(id)).into(),
+                leader_epoch: 1,
+                end: LogEnd::new(Some(LeaderEpoch(0)), TornLog::END.cast_unsigned()),
+                is_compacted: false,
+            };
+            inquiry.probes.add("t", log);
+            let start = ListOffsetsPartitionResponse::default().with_offset(0);
+            starts.push(start.with_partition_index(id.cast_signed()));
+        }
+        let topic = ListOffsetsTopicResponse::default()
+            .with_name(TopicName("t".into()))
+            .with_partitions(starts);
+        let all = ListOffsetsResponse::default().with_topics(vec![topic]);
+        let listed = response::<ListOffsetsRequest>(&all, LIST_OFFSETS_VERSION);
+        inquiry.receive(&listed).unwrap();
+        while let Some(request) = inquiry.probes.fetch() {
+            assert!(inquiry.expects_records());
+            let mut response = serve_probes(&request, &logs);
+            response.truncate(KEPT_BYTES);
+            inquiry.receive(&response).unwrap();
+        }
+        inquiry.ends.sort_unstable();
+        let found = inquiry.ends.iter().map(|(_, end)| end.before_gap().offset);
+        let kept = logs.iter().map(|log| log.kept.cast_unsigned());
+        assert!(found.eq(kept), "seed {seed}: {:?}", inquiry.ends);
+    }
+}

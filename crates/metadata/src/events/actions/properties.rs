@@ -149,6 +149,7 @@ impl<'a> Collector<'a> {
             | KafkaValue::Unchecked(_)
             | KafkaValue::ComparisonWorked
             | KafkaValue::Ceiling(..)
+            | KafkaValue::Gap(..)
             | KafkaValue::UncleanElections(_)
             | KafkaValue::RemovalOffset(..)
             | KafkaValue::IntactCredentials(_)
