@@ -150,7 +150,7 @@ async fn create(
 /// Its registration shows the crash, so the replica is no longer eligible.
 async fn register_and_die(cluster: &mut Cluster, id: usize) -> anyhow::Result<()> {
     let path = format!("/brokers/{id}");
-    let before = get(cluster, &path).await?["epoch"].take();
+    let before = get(cluster, &path).await?["brokerEpoch"].take();
     let checkpoint = cluster.brokers[id].log_dirs()[0].join("log-start-offset-checkpoint");
     // The broker blocks when it opens the pipe.
     drop(fs::remove_file(&checkpoint));
@@ -159,7 +159,7 @@ async fn register_and_die(cluster: &mut Cluster, id: usize) -> anyhow::Result<()
         .status();
     ensure!(pipe?.success());
     cluster.brokers[id].start()?;
-    let is_new = async |it: &mut Cluster| Ok(get(it, &path).await?["epoch"] != before);
+    let is_new = async |it: &mut Cluster| Ok(get(it, &path).await?["brokerEpoch"] != before);
     cluster.until("the broker has registered", is_new).await?;
     cluster.brokers[id].kill()?;
     Ok(fs::remove_file(&checkpoint)?)

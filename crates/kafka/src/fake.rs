@@ -110,6 +110,8 @@ pub struct FakeBroker {
     pub snapshots: u64,
     /// Whether the last fetch was held.
     pub is_held: bool,
+    /// Whether the last fetch got nothing, because the broker must restart.
+    pub is_stale: bool,
     epoch: i32,
     leader: Option<i32>,
     end_offset: i64,
@@ -150,8 +152,13 @@ impl FakeBroker {
         }
         let mut plan = node.plan(&self.fetch_request(), quorum);
         review(&mut plan);
-        self.is_held = plan.is_held();
+        (self.is_held, self.is_stale) = (plan.is_held(), plan.is_stale());
         self.handle_fetch(&node.respond(&plan))
+    }
+
+    /// Starts a new process, which keeps the log.
+    pub fn restart(&mut self) {
+        (self.high_watermark, self.download) = (-1, None);
     }
 
     pub fn end_offset(&self) -> u64 {

@@ -229,6 +229,9 @@ impl World {
         for _ in 0..requests {
             broker.max_bytes = if rng.once_in(2) { 300 } else { i32::MAX };
             broker.poll(listener, &quorum).map_err(failed)?;
+            if broker.is_stale {
+                broker.restart();
+            }
             // A deposed leader cannot tell, but it cannot commit a hold either.
             if broker.is_held && !broker.is_ahead_of(&quorum) {
                 return Err(failed("held, although no record was lost".into()));

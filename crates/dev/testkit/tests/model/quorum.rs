@@ -112,7 +112,8 @@ pub(crate) struct Proposal {
 pub(crate) enum Kind {
     Election {
         is_complete: bool,
-        /// The brokers that were fenced when the controller decided.
+        /// The brokers that were fenced when the controller decided, or had a ceiling and had not
+        /// responded.
         absent: Set,
     },
     Removal,
@@ -369,7 +370,10 @@ impl Quorum {
             .retain(|command| !matches!(command, Command::RecordGaps(_)));
         let mut commands = self.proposed.clone();
         if let Some(update) = commands.iter_mut().flat_map(Command::elections_mut).next() {
-            self.summary.proposal = Some(self.summary.election(update.election));
+            let unanswered = self.elections.unanswered(&self.cluster.image);
+            let bounded = |id: Id| self.ceilings().any(|(other, _)| other == id);
+            let silent = Set::of(&Vec::from_iter(unanswered)).filter(bounded);
+            self.summary.proposal = Some(self.summary.election(update.election, silent));
         }
         Some(())
     }
@@ -421,9 +425,9 @@ impl Summary {
         }
     }
 
-    fn election(&self, election: Election) -> Proposal {
+    fn election(&self, election: Election, silent: Set) -> Proposal {
         let choice = election.choice().expect("the controller compares logs");
-        let absent = self.fenced & self.row.replicas;
+        let absent = (self.fenced | silent) & self.row.replicas;
         let kind = Kind::Election {
             is_complete: choice.coverage == Coverage::Complete,
             absent,
