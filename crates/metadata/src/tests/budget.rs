@@ -225,6 +225,7 @@ fn random_commands_never_grow_the_state_beyond_the_budget() {
                     | Command::UpdateKafkaHolds(_)
                     | Command::SetLogComparison(_)
                     | Command::SetBrokerMinIsr(_)
+                    | Command::RecordGaps(_)
             );
             let is_exempt = is_exempt || is_kafka_state || has_election_settings(&command);
             let before = cluster.image.state_bytes();
