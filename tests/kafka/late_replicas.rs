@@ -4,6 +4,7 @@ use std::fs;
 
 use anyhow::ensure;
 use dmq_harness::local::{Quorum, QuorumOptions};
+use reqwest::Method;
 use serde_json::json;
 
 use crate::cluster::Cluster;
@@ -56,7 +57,8 @@ async fn late_replica_is_awaited_unless_the_topic_allows_the_loss() -> anyhow::R
         let waits = format!("partitions that wait for broker {late}: 1");
         let give_up = "`dmqctl partitions elect --unclean --all`";
         expect(&dmqctl(cluster, 1, "check").await?, &[&waits, give_up])?;
-        let metrics = cluster.rest().await?.get("/metrics").await?.text;
+        let rest = cluster.rest().await?;
+        let metrics = rest.send(Method::GET, "/metrics", None, &[]).await?.text;
         let gauge = format!(r#"dmq_kafka_broker_awaited_partitions{{broker="{late}"}} 1"#);
         expect(&metrics, &[&gauge])?;
 

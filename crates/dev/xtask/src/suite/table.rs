@@ -223,7 +223,7 @@ pub(super) const SUITES: [Suite; 27] = [
         needs: &[Need::Server, Need::Memory, Need::Kafka, Need::Openssl],
         long: Form {
             needs: &[Need::KafkaTests, Need::Release(Release::NEWEST)],
-            ..Form::whole(7400)
+            ..Form::whole(8400)
         },
         short: Some(Form {
             arguments: &[
