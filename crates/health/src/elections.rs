@@ -114,8 +114,8 @@ fn uncompared(image: &Image, connection: ConnectionState) -> Option<BrokerProble
     if kafka_brokers < 2 {
         return None;
     }
-    if image.compares_logs() && image.feature_level() < FeatureLevel::CONFIRMED_REMOVALS {
-        let summary = "below feature level 10, a move or an election after a crash can lose \
+    if image.compares_logs() && image.feature_level() < FeatureLevel::GAPS {
+        let summary = "below feature level 11, a move or an election after a crash can lose \
                        records that a replica still has";
         return Some(Elections.finding(summary, HELP));
     }
@@ -321,8 +321,8 @@ mod tests {
     }
 
     #[test]
-    fn comparison_below_level_10_is_a_warning() {
-        for (level, is_weaker) in [(9, true), (10, false)] {
+    fn comparison_below_level_11_is_a_warning() {
+        for (level, is_weaker) in [(10, true), (11, false)] {
             let mut cluster = serving_at(FeatureLevel(level), 2);
             cluster.expect(Command::SetLogComparison(SetLogComparison::to(true)));
             let warning = uncompared(&cluster.image, ConnectionState::On);
