@@ -208,6 +208,10 @@ impl StallDetector {
                 .filter(|peers| !peers.iter().chain([&id]).any(|it| restarted.contains(it)));
             if !seen.image.is_active(id) {
                 history.clear();
+                // Its followers show whether it still blocks the partitions that it has kept.
+                if traffic.stuck(seen, focus).is_some() {
+                    continue;
+                }
             } else if let Some(diagnosis) = history.diagnose(seen, &traffic, focus, isolated) {
                 // Bursts make healthy followers lag too, and could prolong a probation forever.
                 let is_only_slow = diagnosis.1 == Some(Obstacle::OnlySlow);

@@ -189,6 +189,17 @@ fn safe_quarantine_lasts_although_the_broker_shrinks_the_isrs_that_it_keeps() {
 }
 
 #[test]
+fn safe_quarantine_lasts_while_the_broker_follows_but_cannot_be_followed() {
+    let mut cluster = Cluster::new(3, 3);
+    cluster.mode = Mode::Safe;
+    cluster.set(1, &[Fault::Unreachable]);
+    cluster.expect(1, QUARANTINED, 12);
+    cluster.run(90);
+    cluster.set(1, &[]);
+    cluster.expect(1, PROBATION, 20);
+}
+
+#[test]
 fn frozen_isrs_are_no_evidence() {
     let mut cluster = Cluster::new(3, 3);
     (cluster.is_connected, cluster.is_frozen) = (false, true);

@@ -25,6 +25,8 @@ pub(super) enum Fault {
     NoWrites,
     CutOff,
     CutFrom(u32),
+    /// Can fetch from other brokers, but they cannot fetch from it.
+    Unreachable,
     /// Copies one partition from each leader per tick.
     Slow,
     /// Cannot copy the partitions with this number.
@@ -269,6 +271,7 @@ impl Cluster {
                 |a, b: BrokerId| self.has(a, Fault::CutOff) || self.has(a, Fault::CutFrom(b.0));
             let is_blocked = is_cut(leader, id)
                 || is_cut(id, leader)
+                || self.has(leader, Fault::Unreachable)
                 || self.has(id, Fault::NoWrites)
                 || self.has(id, Fault::Corrupt(key.1.0))
                 || (self.has(id, Fault::Slow) && !served.insert((leader, id)));
