@@ -79,7 +79,8 @@ async fn get(rest: &Rest, path: &str) -> anyhow::Result<String> {
 #[tokio::test]
 #[ignore = "needs the server binary: cargo xtask test process"]
 async fn automatic_quarantine_survives_a_failover_and_ends_when_turned_off() -> anyhow::Result<()> {
-    let mut cluster = Cluster::start(QuorumOptions::of(3), [90, 90, 40]).await?;
+    let options = QuorumOptions::of(3).with(MODE, "act");
+    let mut cluster = Cluster::start(options, [90, 90, 40]).await?;
     cluster.first_stuck = 2;
     let metric = r#"dmq_kafka_broker_quarantine{broker="2",stage="QUARANTINED",reason="#;
     let old = cluster.until("/metrics", metric).await?;
