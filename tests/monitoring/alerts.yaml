@@ -210,9 +210,11 @@ tests:
     interval: 1m
     input_series:
       - {series: 'dmq_kafka_broker_awaited_partitions{job="dmq-metadata",broker="2"}', values: '3x5'}
-    alert_rule_test:
-      - alertname: DmqReplicaAwaited
+    promql_expr_test:
+      - expr: ALERTS{alertname="DmqReplicaAwaited",alertstate="firing"}
         eval_time: 1m
+        exp_samples: []
+    alert_rule_test:
       - alertname: DmqReplicaAwaited
         eval_time: 2m
         exp_alerts:
