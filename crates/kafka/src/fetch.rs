@@ -159,13 +159,9 @@ pub fn plan(
 ///
 /// A process that knows no high watermark has acted on no metadata. Before version 18, a fetch does
 /// not show that, so a restarted broker waits until its registration has cleared the removal.
-fn misreads_snapshot(
-    image: &Image,
-    broker: dmq_metadata::BrokerId,
-    partition: &FetchPartition,
-) -> bool {
-    let offset = partition.fetch_offset.unsigned_abs();
-    partition.high_watermark >= 0 && image.has_removal_after(broker, offset)
+fn misreads_snapshot(image: &Image, id: dmq_metadata::BrokerId, asked: &FetchPartition) -> bool {
+    let offset = asked.fetch_offset.unsigned_abs();
+    asked.high_watermark >= 0 && image.has_removal_after(id, offset)
 }
 
 /// Plans the response to a client that may not read the log.

@@ -1,3 +1,5 @@
+//! When a quarantined leader's partitions are paused, moved and returned.
+
 use dmq_kafka::client::producers::Producer;
 use dmq_metadata::fixtures::{Cluster, assigned, serving};
 use dmq_metadata::longest_log::LogEnd;

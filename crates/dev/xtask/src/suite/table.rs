@@ -200,8 +200,7 @@ pub(super) const SUITES: [Suite; 27] = [
         long: Form::whole(60),
         ..PLAIN
     },
-    // The clients need a free core, so this suite must finish before the other lane starts
-    // compiling.
+    // The clients need a free core, so this suite must finish before the other lane compiles.
     Suite {
         name: "chaos",
         about: "real nodes in separate namespaces under fault injection, with checked client \
