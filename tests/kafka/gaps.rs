@@ -9,7 +9,7 @@ use dmq_harness::local::{Quorum, QuorumOptions};
 use serde_json::json;
 
 use crate::cluster::{Cluster, Partition};
-use crate::longest_log::{SEGMENT, kill_all, replica};
+use crate::longest_log::{SEGMENT, get, kill_all, replica};
 use crate::sized_moves::{dmqctl, expect};
 
 const VALUES: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
@@ -123,6 +123,48 @@ async fn gaps_are_reported_until_the_replica_is_copied_again(
     cluster.run(&["produce", "cut", "j"]).await?;
     ensure!(!dmqctl(cluster, 1, "check").await?.contains(gap));
     cluster.expect_values("cut", "a b c d e f g h i j").await
+}
+
+/// The controller's own rounds leave a partition alone while an eligible replica is away.
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn requested_election_records_the_gap() -> anyhow::Result<()> {
+    let cluster = Cluster::new(Quorum::start(&QuorumOptions::of(1).with_kafka()).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_mixed_brokers()?;
+        cluster.start_brokers().await?;
+        write(cluster, &DAMAGES[0]).await?;
+        for (id, online) in [(0, 2), (1, 1), (2, 0)] {
+            cluster.brokers[id].kill()?;
+            let is_fenced = async |cluster: &mut Cluster| {
+                Ok(get(cluster, "/broker-health").await?["onlineBrokers"] == online)
+            };
+            cluster.until("the broker is fenced", is_fenced).await?;
+        }
+        tear(&cluster.brokers[0], "cut", [4, 0], true)?;
+        cluster.brokers[..2]
+            .iter_mut()
+            .try_for_each(Broker::start)?;
+        for broker in &mut cluster.brokers[..2] {
+            broker.wait_until_ready().await?;
+        }
+
+        cluster.step("a dry run records nothing");
+        let gap = "cut:0 on broker 0, from offset 4";
+        dmqctl(cluster, 0, "partitions elect --unclean --all --dry-run").await?;
+        ensure!(!dmqctl(cluster, 1, "check").await?.contains(gap));
+
+        cluster.step("giving up on broker 2");
+        dmqctl(cluster, 0, "partitions elect --unclean --all").await?;
+        expect(&dmqctl(cluster, 1, "check").await?, &[gap])?;
+        cluster.brokers[2].start()?;
+        cluster.brokers[2].wait_until_ready().await?;
+        cluster.in_sync("cut").await?;
+        dmqctl(cluster, 1, "partitions elect --all").await?;
+        cluster.run(&["produce", "cut", "i"]).await?;
+        cluster.expect_values("cut", "a b c d e f g h i").await
+    };
+    cluster.test(steps).await
 }
 
 async fn write(cluster: &mut Cluster, damage: &Damage) -> anyhow::Result<()> {

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use dmq_metadata::longest_log::{LogEnd, Question, applies};
 use dmq_metadata::{
-    BrokerId, Command, FeatureLevel, Image, OPERATIONS_MAX, RecordGaps, ReplicaCeiling,
+    BrokerId, Command, FeatureLevel, Image, OPERATIONS_MAX, RecordGaps, ReplicaCeiling, ReplicaGap,
     SetCeilings, SetLogComparison, Term, TopicId,
 };
 
@@ -135,11 +135,12 @@ impl Elections {
         // With the time at which the round started, a wait ends only after a last request.
         let timeout = electing.connection.election_wait;
         let (gaps, elections) = electing.elector.due(latest.image, asked.now, timeout);
-        let record = |replicas| Command::RecordGaps(RecordGaps { replicas });
         let set = |replicas| Command::SetCeilings(SetCeilings { replicas });
-        let gaps = gaps.chunks(OPERATIONS_MAX).map(<[_]>::to_vec).map(record);
         let ceilings = ceilings.chunks(OPERATIONS_MAX).map(<[_]>::to_vec).map(set);
-        gaps.chain(batches(&elections)).chain(ceilings).collect()
+        record_gaps(&gaps)
+            .chain(batches(&elections))
+            .chain(ceilings)
+            .collect()
     }
 
     /// Returns the online brokers that have not reported a log end which an election needs.
@@ -210,6 +211,12 @@ impl Electing {
         };
         ceilings
     }
+}
+
+/// Returns the commands that store the gaps. They must precede the elections that found them.
+pub fn record_gaps(gaps: &[ReplicaGap]) -> impl Iterator<Item = Command> {
+    let record = |replicas| Command::RecordGaps(RecordGaps { replicas });
+    gaps.chunks(OPERATIONS_MAX).map(<[_]>::to_vec).map(record)
 }
 
 /// Adds what earlier controllers knew. Returns `None` if logs are not to be compared. That would

@@ -7,8 +7,7 @@ use dmq_metadata::longest_log::{
     Coverage, LogChoice, applies, awaits_eligible, candidates, epochs, has_fallback,
 };
 use dmq_metadata::{
-    BrokerId, FeatureLevel, Image, LeaderEpoch, Operation, Partition, PartitionKey, ReplicaGap,
-    TopicId, balance,
+    BrokerId, Image, LeaderEpoch, Operation, Partition, PartitionKey, ReplicaGap, TopicId, balance,
 };
 
 use super::{LogEnds, Questions};
@@ -103,10 +102,8 @@ impl Elector {
             let choice = self.ends.choose(image, partition);
             let choice =
                 choice.filter(|choice| choice.coverage == Coverage::Complete || is_over(choice));
-            if image.feature_level() >= FeatureLevel::GAPS {
-                let winner = choice.map(|choice| choice.broker);
-                gaps.extend(self.ends.new_gaps(image, partition, winner));
-            }
+            let winner = choice.map(|choice| choice.broker);
+            gaps.extend(self.ends.new_gaps(image, partition, winner));
             if choice.is_some() {
                 elections.push(balance::unclean_election(image, partition, choice));
             }

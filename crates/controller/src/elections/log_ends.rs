@@ -14,7 +14,7 @@ use dmq_metadata::longest_log::{
     Coverage, Epochs, Gap, LogChoice, LogEnd, Question, candidates, epochs, returned_leader,
 };
 use dmq_metadata::{
-    BrokerId, Departure, Image, LeaderEpoch, Partition, PartitionKey, ReplicaGap,
+    BrokerId, Departure, FeatureLevel, Image, LeaderEpoch, Partition, PartitionKey, ReplicaGap,
     leaders_minimum_isr,
 };
 
@@ -120,12 +120,15 @@ impl LogEnds {
 
     /// Returns the replicas that lack records which another has, or will once `winner` leads, and that
     /// are not known to yet.
-    pub(super) fn new_gaps(
+    pub fn new_gaps(
         &self,
         image: &Image,
         partition: &Partition,
         winner: Option<BrokerId>,
     ) -> Vec<ReplicaGap> {
+        if image.feature_level() < FeatureLevel::GAPS {
+            return Vec::new();
+        }
         let (logs, complete_to) = self.known(image, partition);
         let has_gap = |end: &LogEnd| end.gap.is_some_and(|gap| gap.offset < complete_to);
         // A shorter log would skip the winner's gap when it catches up.

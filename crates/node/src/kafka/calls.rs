@@ -7,7 +7,7 @@ use dmq_kafka::{
     Call, Encoded, Failure, FrameError, Outcome, Requires, Respond, Responder, ResponseError,
 };
 use dmq_metadata::{Command, Principal};
-use dmq_runtime::controller::longest_log::choose_leaders;
+use dmq_runtime::controller::longest_log::prepare_elections;
 use dmq_runtime::handle::CommandRequest;
 
 use super::lanes::Workers;
@@ -108,8 +108,8 @@ impl Service {
         };
         let outcome = match command.check() {
             Ok(()) => {
-                let chosen = choose_leaders(&self.handle, &self.brokers, &mut command).await;
-                chosen.map_err(|error| self.failure(error))?;
+                let prepared = prepare_elections(&self.handle, &self.brokers, &mut command).await;
+                prepared.map_err(|error| self.failure(error))?;
                 let write = self.handle.propose(request(command, sender)).await;
                 write.map_err(|error| self.failure(error))?.outcome
             }

@@ -9,7 +9,7 @@ use dmq_metadata::{
     Command, DedupKey, FeatureLevel, Image, KeyedWrite, Rejection, RejectionCode, Reply,
 };
 use dmq_replica::{CommittedWrite, ReadRequest};
-use dmq_runtime::controller::longest_log::choose_leaders;
+use dmq_runtime::controller::longest_log::{choose_leaders, prepare_elections};
 use dmq_runtime::controller::quota;
 use dmq_runtime::handle::{CommandRequest, Handle};
 use serde::Serialize;
@@ -24,7 +24,7 @@ use crate::state::App;
 /// before reaching the log.
 pub(crate) async fn submit(app: &App, mut request: CommandRequest) -> Result<Submitted, ApiError> {
     check_level(&app.handle, &request).await?;
-    choose_leaders(&app.handle, &app.brokers, &mut request.command).await?;
+    prepare_elections(&app.handle, &app.brokers, &mut request.command).await?;
     let cost = charge(app, &request)?;
     let user = request.principal.clone();
     let item_costs = match &request.command {

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use dmq_controller::elections::{BACKOFF, Elections, LogEnds, RoundPlan, SHORT_WAIT};
-use dmq_metadata::{Command, Election, Image, Partition, PartitionKey, UpdateLeader, longest_log};
+use dmq_controller::elections::{BACKOFF, Elections, LogEnds, RoundPlan, SHORT_WAIT, record_gaps};
+use dmq_metadata::{
+    Command, Election, Image, Partition, PartitionKey, ReplicaGap, UpdateLeader, longest_log,
+};
 use tokio::time::sleep;
 
 use super::{Moment, Tenure};
 use crate::brokers::{BrokerClient, InFlight, LogEndClient, TIMEOUT, blocking};
-use crate::handle::{Handle, HandleError};
+use crate::handle::{CommandRequest, Handle, HandleError};
 
 /// Runs forever, on every node.
 pub(super) async fn run(handle: Handle, brokers: BrokerClient) {
@@ -78,17 +80,31 @@ async fn commit(tenure: Option<Tenure>, commands: Vec<Command>) {
     }
 }
 
-/// Chooses the winners of the unclean elections that a client's command requests. Every front end
-/// calls this before it proposes or previews a command, because `apply` rejects them otherwise.
-pub async fn choose_leaders(
+/// Chooses the winners of the unclean elections that a client's command requests, and records the
+/// gaps in their logs. Every front end calls this before it proposes a command, because `apply`
+/// rejects such elections otherwise.
+pub async fn prepare_elections(
     handle: &Handle,
     brokers: &BrokerClient,
     command: &mut Command,
 ) -> Result<(), HandleError> {
+    let gaps = choose_leaders(handle, brokers, command).await?;
+    for record in record_gaps(&gaps) {
+        handle.propose(CommandRequest::own(record)).await?;
+    }
+    Ok(())
+}
+
+/// Like [`prepare_elections`], but only returns the gaps, as a preview must.
+pub async fn choose_leaders(
+    handle: &Handle,
+    brokers: &BrokerClient,
+    command: &mut Command,
+) -> Result<Vec<ReplicaGap>, HandleError> {
     let mut updates = command.elections_mut();
     updates.retain(|update| update.election == Election::Unclean);
     if updates.is_empty() {
-        return Ok(());
+        return Ok(Vec::new());
     }
     let view = handle.view();
     let image = &view.image;
@@ -96,12 +112,16 @@ pub async fn choose_leaders(
         .filter_map(|update| waiting(image, update).map(Partition::key))
         .collect();
     let ends = Box::pin(log_ends(handle, brokers, image, &keys)).await?;
+    let mut gaps = Vec::new();
     for update in updates {
-        if let Some(choice) = waiting(image, update).and_then(|it| ends.choose(image, it)) {
+        if let Some(partition) = waiting(image, update)
+            && let Some(choice) = ends.choose(image, partition)
+        {
+            gaps.extend(ends.new_gaps(image, partition, Some(choice.broker)));
             update.election = Election::LongestLog(choice);
         }
     }
-    Ok(())
+    Ok(gaps)
 }
 
 fn waiting<'a>(image: &'a Image, update: &UpdateLeader) -> Option<&'a Partition> {
