@@ -46,6 +46,7 @@ impl QuorumOptions {
     /// Adds a setting for all nodes.
     #[must_use]
     pub fn with(mut self, key: &str, value: impl Into<String>) -> Self {
+        self.settings.retain(|(earlier, _)| earlier != key);
         self.settings.push((key.to_owned(), value.into()));
         self
     }
