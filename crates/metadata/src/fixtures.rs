@@ -9,8 +9,8 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 pub use self::kafka::{
-    confirm_removal, enable, feature, kafka_broker, offline_move, restart_kafka_broker, serving,
-    serving_at, voter, voters,
+    confirm_removal, enable, feature, kafka_broker, offline_move, record_gap, restart_kafka_broker,
+    serving, serving_at, voter, voters,
 };
 use crate::{
     AlterConfigs, AlterReassignment, Applied, Broker, BrokerEpoch, BrokerId, BrokerIncarnation,

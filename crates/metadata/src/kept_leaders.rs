@@ -79,6 +79,8 @@ pub fn successors(image: &Image, partition: &Partition, broker: BrokerId) -> Vec
         members => members.to_vec(),
     };
     replicas.retain(|id| is_available(image, partition, *id) && !image.is_quarantined(*id));
+    // One with a gap would yield at once, to a replica whose log was not checked.
+    replicas.retain(|id| !image.has_gap(partition, *id));
     replicas.sort_by_key(|id| image.stage(*id));
     replicas
 }

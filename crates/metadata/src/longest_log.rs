@@ -108,11 +108,11 @@ pub fn applies(image: &Image, partition: &Partition) -> bool {
 }
 
 /// Iterates over the replicas that could be elected now, in assignment order, except that those on
-/// probation or in quarantine come last.
+/// probation or in quarantine come later, and those with a gap last.
 pub fn candidates(image: &Image, partition: &Partition) -> impl Iterator<Item = BrokerId> {
     let mut replicas = partition.replicas.clone();
     replicas.retain(|id| is_available(image, partition, *id));
-    replicas.sort_by_key(|id| image.stage(*id));
+    replicas.sort_by_key(|id| (image.has_gap(partition, *id), image.stage(*id)));
     replicas.into_iter()
 }
 

@@ -6,7 +6,8 @@ use super::fixtures::{Cluster, assigned, elect, leader_and_isr, reassign, set, u
 use super::generators::one_of;
 use super::properties::{check_image, through_snapshot};
 use super::quarantine::{random_command, random_replicas};
-use crate::kept_leaders::{is_kept, paused_leader};
+use crate::fixtures::{enable, record_gap};
+use crate::kept_leaders::{is_kept, paused_leader, successors};
 use crate::quarantine::{Stage, TRANSACTION_STATE};
 use crate::{
     BrokerId, Command, Election, FeatureLevel, MIN_INSYNC_REPLICAS, SetQuarantine, Transfer,
@@ -104,6 +105,15 @@ fn balancing_spares_a_kept_leader_until_its_release() {
     assert_eq!(balance::elections(&cluster.image).count(), 0);
     cluster.expect(SetQuarantine::release(SICK));
     assert_eq!(balance::elections(&cluster.image).count(), 1);
+}
+
+#[test]
+fn replica_with_a_gap_is_no_successor() {
+    let mut cluster = quarantined();
+    cluster.expect(enable());
+    let row = cluster.partition("orders", 0);
+    cluster.expect(record_gap(row.key(), 2));
+    assert_eq!(successors(&cluster.image, &row, SICK), [BrokerId(3)]);
 }
 
 #[test]

@@ -151,7 +151,10 @@ impl<'a> Draft<'a> {
 
     /// Whether the broker could take over from the partition's leader.
     pub(super) fn can_lead(&self, row: &Partition, id: BrokerId) -> bool {
-        row.leader.is_some_and(|it| it != id) && row.is_in_sync(id) && self.image.is_active(id)
+        row.leader.is_some_and(|it| it != id)
+            && row.is_in_sync(id)
+            && self.image.is_active(id)
+            && !self.image.has_gap(row, id)
     }
 
     pub(super) fn elect(&mut self, row: &Partition, election: Election) {

@@ -82,6 +82,16 @@ fn replica_with_a_gap_leads_only_if_no_other_can() {
 }
 
 #[test]
+fn recorded_gap_counts_when_the_search_no_longer_finds_it() {
+    let mut scene = after_power_cut([gapped(52, 52, 99), end(0, 98), end(0, 97)]);
+    scene.cluster.set_isr("t", 0, &[2]);
+    scene.cluster.set_isr("t", 0, &[1, 2, 3]);
+    scene.logs = [Some(end(2, 500)); 3];
+    scene.crash(&[1, 2, 3]);
+    assert_eq!(scene.tick(1), Some(2));
+}
+
+#[test]
 fn gap_is_forgotten_with_its_replica_but_not_in_a_restart() {
     let changes: [fn(&mut Scene); 4] = [
         |scene| {

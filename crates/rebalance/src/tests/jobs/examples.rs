@@ -136,6 +136,20 @@ fn file_waits_for_space_and_a_goal_gives_up() {
 }
 
 #[test]
+fn demotion_does_not_wait_for_a_replica_with_a_gap_to_lead() {
+    let mut it = Controller::new(11, &[&[&[1, 2], &[1, 2]]]);
+    assert!(it.apply(fixtures::enable()));
+    assert!(it.apply(fixtures::record_gap(key(0, 0), 2)));
+    let demotion = it.submit(&request(GoalKind::Demote, &[1]), 2);
+    assert!(
+        it.finish(demotion)
+            .unwrap()
+            .contains("t0:0 is led by broker 1")
+    );
+    assert_eq!(it.row(key(0, 1)).leader, Some(BrokerId(2)));
+}
+
+#[test]
 fn demotion_leaves_a_copy_to_its_job_and_reports_what_it_still_leads() {
     let mut it = Controller::new(8, &[&[&[1, 2]], &[&[1]]]);
     let copy = it.submit(&targets(&[&[1, 2, 3]]), 1);
