@@ -73,6 +73,10 @@ async fn election_waits_for_throttled_brokers() -> anyhow::Result<()> {
         let is_reported = async |cluster: &mut Cluster| Ok(check(cluster)?.contains("throttled"));
         cluster.until("check names the quota", is_reported).await?;
 
+        cluster.step("a request does not pass over the logs that are on their way");
+        let printed = dmqctl(cluster, "partitions elect --unclean --all 2>&1 || true")?;
+        ensure!(printed.contains("have not finished reporting"), "{printed}");
+
         cluster.step("the quota allows a request now and then");
         set_request_quota(cluster, 1.0).await?;
         let has_leader =

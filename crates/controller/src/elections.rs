@@ -63,6 +63,8 @@ pub struct Found {
     /// The brokers that could not be asked. One that is slow, throttled or denies a topic is not
     /// among them.
     pub failed: BTreeSet<BrokerId>,
+    /// The brokers that keep responding, but may need longer. No deadline passes over them.
+    pub busy: BTreeSet<BrokerId>,
 }
 
 /// The memory of one node. It is empty while the node stands by, so that time during which brokers
@@ -200,6 +202,7 @@ impl Electing {
         }
         self.missing = self.missing.saturating_sub(found.ends.len());
         let unreachable = self.retries.finish(&found, now);
+        self.elector.busy = found.busy;
         self.elector.failures = if self.connection.has_worked {
             ConnectionFailures::default()
         } else {

@@ -21,6 +21,8 @@ pub(super) struct Elector {
     pub(super) ends: LogEnds,
     /// Empty once the connection has worked, because waiting is then worthwhile.
     pub(super) failures: ConnectionFailures,
+    /// See [`super::Found::busy`].
+    pub(super) busy: BTreeSet<BrokerId>,
     /// `None` before the first observation.
     waits: Option<BTreeMap<PartitionKey, Wait>>,
 }
@@ -141,6 +143,7 @@ impl Elector {
             .all(|id| self.failures.unreachable.contains(&id) && end(id).is_none());
         let mut missing = partition.replicas.clone();
         missing.retain(|id| is_missing(*id));
+        let is_busy = missing.iter().any(|id| self.busy.contains(id));
         if is_cut_off || missing.is_empty() {
             Some(Duration::ZERO)
         } else if missing.into_iter().all(has_nothing_to_add) {
@@ -150,7 +153,7 @@ impl Elector {
         } else if is_failover || is_denied {
             Some(SHORT_WAIT.min(timeout))
         } else {
-            allows_unclean.then_some(timeout)
+            (allows_unclean && !is_busy).then_some(timeout)
         }
     }
 }

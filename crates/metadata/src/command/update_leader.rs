@@ -173,7 +173,11 @@ fn unclean(
             Some(choice) if choice.is_current(image, partition) => choice.broker,
             None if !longest_log::applies(image, partition) => first,
             _ => {
-                let rule = "the partition or a broker changed while the logs were compared; retry";
+                let rule = if choice.is_none() && image.feature_level() >= FeatureLevel::GAPS {
+                    "the replicas have not finished reporting their logs; retry"
+                } else {
+                    "the partition or a broker changed while the logs were compared; retry"
+                };
                 let code = RejectionCode::EligibleLeadersNotAvailable;
                 return Err(Rejection::new(code, "type", "UNCLEAN", rule));
             }

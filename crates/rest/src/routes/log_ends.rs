@@ -4,12 +4,11 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::log_ends::{LogEndList, ReplicaLogEnd};
 use dmq_api::rest::query::Consistency;
-use dmq_controller::elections::LogEnds;
 use dmq_health::why_logs_are_not_compared;
 use dmq_metadata::longest_log::{self, candidates};
 use dmq_metadata::{BrokerId, Image, Partition, PartitionKey, TopicId};
 use dmq_runtime::brokers::BrokerClient;
-use dmq_runtime::controller::longest_log::log_ends;
+use dmq_runtime::controller::longest_log::{Comparison, compare_logs};
 use serde::Deserialize;
 use utoipa_axum::routes;
 
@@ -72,10 +71,10 @@ async fn get_log_ends(
     body.unknown_reason = why_logs_are_not_compared(image, connection).map(|it| it.message);
     body.omitted_partitions = keys.len().saturating_sub(PARTITIONS_MAX) as u64;
     keys.truncate(PARTITIONS_MAX);
-    let ends = log_ends(&app.handle, &app.brokers, image, &keys).await?;
+    let comparison = compare_logs(&app.handle, &app.brokers, image, &keys).await?;
     for partition in keys.iter().filter_map(|key| image.partition(key.0, key.1)) {
         body.replicas
-            .extend(replicas(image, &app.brokers, &ends, partition));
+            .extend(replicas(image, &app.brokers, &comparison, partition));
     }
     respond::viewed(&view, &body)
 }
@@ -93,13 +92,14 @@ fn select(image: &Image, topic: Option<TopicId>, number: Option<u32>) -> Vec<Par
 fn replicas(
     image: &Image,
     brokers: &BrokerClient,
-    ends: &LogEnds,
+    comparison: &Comparison,
     partition: &Partition,
 ) -> Vec<ReplicaLogEnd> {
     let topic = image.topic_by_id(partition.topic_id);
-    let chosen = ends.choose(image, partition).map(|choice| choice.broker);
+    let chosen = comparison.choose(image, partition).map(|it| it.broker);
     let replica = |id: BrokerId| {
-        let (end, mut replica) = (ends.get(image, partition, id), ReplicaLogEnd::default());
+        let end = comparison.ends.get(image, partition, id);
+        let mut replica = ReplicaLogEnd::default();
         replica.topic_name = topic.map_or_default(|it| it.name.to_string());
         replica.partition_id = partition.partition_id.0;
         replica.broker_id = id.0;

@@ -60,6 +60,8 @@ struct Progress {
     ends: Vec<(Question, LogEnd)>,
     denied: BTreeSet<TopicId>,
     stage: Stage,
+    /// The uptime by which the next response is due.
+    expected_by: Duration,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -122,6 +124,7 @@ impl LogEndClient {
             all.ends.extend(found.ends);
             all.denied.extend(found.denied);
             all.failed.extend(found.failed);
+            all.busy.extend(found.busy);
             in_flight.0.extend(unfinished);
         }
         all
@@ -193,6 +196,10 @@ impl LogEndClient {
             let ends = ends.filter(|(question, _)| is_new || is_current(&requests, question));
             found.ends = ends.map(|(it, end)| (broker.id, it, end)).collect();
             found.denied.clone_from(&progress.denied);
+            let is_responding = stage == Stage::Slow && uptime() < progress.expected_by;
+            if is_responding || !found.ends.is_empty() {
+                found.busy.insert(broker.id);
+            }
         });
         if stage == Stage::Failed {
             found.failed.insert(broker.id);
@@ -210,7 +217,10 @@ impl LogEndClient {
         questions: Vec<Question>,
         lasting: BTreeMap<Question, LeaderEpoch>,
     ) -> Requests {
-        let progress = watch::Sender::new(Progress::default());
+        let progress = watch::Sender::new(Progress {
+            expected_by: uptime() + SHORT_WAIT,
+            ..Progress::default()
+        });
         let mut task = JoinSet::new();
         task.spawn({
             let client = Arc::clone(self);
@@ -246,9 +256,14 @@ impl LogEndClient {
             progress.send_modify(|progress| progress.stage = Stage::Slow);
         };
         let publish = |inquiry: &mut Inquiry| {
-            progress.send_modify(|progress| progress.ends.append(&mut inquiry.ends));
+            let until = uptime() + inquiry.backoff() + SHORT_WAIT;
+            progress.send_modify(|progress| {
+                progress.ends.append(&mut inquiry.ends);
+                if !inquiry.is_starved() {
+                    progress.expected_by = until;
+                }
+            });
             if inquiry.backoff() >= SHORT_WAIT {
-                let until = uptime() + inquiry.backoff() + SHORT_WAIT;
                 lock(&self.reserved_until).insert(broker.id, until);
                 report_slow(ClientError::Throttled.to_string());
             }

@@ -1,17 +1,23 @@
 //! Runs the rounds of [`Elections`], and compares logs for the unclean elections that clients request.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use dmq_controller::elections::{BACKOFF, Elections, LogEnds, RoundPlan, SHORT_WAIT, record_gaps};
+use dmq_metadata::longest_log::LogChoice;
 use dmq_metadata::{
-    Command, Election, Image, Partition, PartitionKey, ReplicaGap, UpdateLeader, longest_log,
+    BrokerId, Command, Election, Image, Partition, PartitionKey, ReplicaGap, UpdateLeader,
+    longest_log,
 };
 use tokio::time::sleep;
 
 use super::{Moment, Tenure};
 use crate::brokers::{BrokerClient, InFlight, LogEndClient, TIMEOUT, blocking};
 use crate::handle::{CommandRequest, Handle, HandleError};
+
+/// How long a client's request compares logs. It stays below the default timeout of `dmqctl`.
+const COMPARISON_MAX: Duration = Duration::from_secs(10);
 
 /// Runs forever, on every node.
 pub(super) async fn run(handle: Handle, brokers: BrokerClient) {
@@ -111,13 +117,17 @@ pub async fn choose_leaders(
     let keys: Vec<PartitionKey> = (updates.iter())
         .filter_map(|update| waiting(image, update).map(Partition::key))
         .collect();
-    let ends = Box::pin(log_ends(handle, brokers, image, &keys)).await?;
+    let comparison = Box::pin(compare_logs(handle, brokers, image, &keys)).await?;
     let mut gaps = Vec::new();
     for update in updates {
         if let Some(partition) = waiting(image, update)
-            && let Some(choice) = ends.choose(image, partition)
+            && let Some(choice) = comparison.choose(image, partition)
         {
-            gaps.extend(ends.new_gaps(image, partition, Some(choice.broker)));
+            gaps.extend(
+                comparison
+                    .ends
+                    .new_gaps(image, partition, Some(choice.broker)),
+            );
             update.election = Election::LongestLog(choice);
         }
     }
@@ -130,33 +140,57 @@ fn waiting<'a>(image: &'a Image, update: &UpdateLeader) -> Option<&'a Partition>
     (partition.leader.is_none() && longest_log::applies(image, partition)).then_some(partition)
 }
 
-/// Returns the log ends that the online replicas of offline partitions report within
-/// [`SHORT_WAIT`]. Only the controller may be able to reach the brokers, so other nodes fail.
-pub async fn log_ends(
+/// What a client's request has learnt about the logs.
+#[derive(Debug, Default)]
+pub struct Comparison {
+    pub ends: LogEnds,
+    /// The partitions for which a broker that keeps responding has not finished.
+    unfinished: BTreeSet<PartitionKey>,
+}
+
+impl Comparison {
+    /// Returns `None` rather than pass over a log that a retry would report.
+    pub fn choose(&self, image: &Image, partition: &Partition) -> Option<LogChoice> {
+        let choice = self.ends.choose(image, partition);
+        choice.filter(|_| !self.unfinished.contains(&partition.key()))
+    }
+}
+
+/// Asks the online replicas of offline partitions where their logs end, and gives up on a broker
+/// that is silent for [`SHORT_WAIT`]. Only the controller may be able to reach the brokers, so other
+/// nodes fail.
+pub async fn compare_logs(
     handle: &Handle,
     brokers: &BrokerClient,
     image: &Image,
     keys: &[PartitionKey],
-) -> Result<LogEnds, HandleError> {
-    let (status, mut ends) = (handle.status(), LogEnds::default());
+) -> Result<Comparison, HandleError> {
+    let status = handle.status();
     if !keys.is_empty() && !status.is_leader() {
         let (leader, url) = (status.leader_node(), status.leader_url.clone());
         return Err(HandleError::NotController { leader, url });
     }
     let Some(client) = &brokers.log_ends else {
-        return Ok(ends);
+        return Ok(Comparison::default());
     };
-    let (started, mut questions) = (Instant::now(), ends.missing(image, keys));
-    let mut in_flight = InFlight::default();
+    let (mut ends, mut in_flight) = (LogEnds::default(), InFlight::default());
+    let (mut questions, mut silent) = (ends.missing(image, keys), BTreeSet::new());
+    let started = Instant::now();
     loop {
+        let asked: BTreeSet<BrokerId> = questions.keys().copied().collect();
         let left = SHORT_WAIT.saturating_sub(started.elapsed());
         let found = client.ask(image, questions, left, &mut in_flight).await;
         for (broker, question, end) in found.ends {
             ends.record(image, broker, question, end);
         }
+        if started.elapsed() + BACKOFF * 2 > SHORT_WAIT {
+            silent.extend(asked.difference(&found.busy).copied());
+        }
         questions = ends.missing(image, keys);
-        if questions.is_empty() || started.elapsed() + BACKOFF * 2 > SHORT_WAIT {
-            return Ok(ends);
+        questions.retain(|broker, _| !silent.contains(broker));
+        if questions.is_empty() || started.elapsed() + BACKOFF > COMPARISON_MAX {
+            let unfinished = questions.values().flatten().map(|it| it.key).collect();
+            return Ok(Comparison { ends, unfinished });
         }
         sleep(BACKOFF).await;
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use dmq_metadata::BrokerId;
 use dmq_metadata::fixtures::set;
 use dmq_raft::Role;
 
@@ -62,6 +63,23 @@ fn wait_starts_over_in_a_new_term() {
     node.win_election();
     assert_eq!(round(&mut elections, &mut node, TIMEOUT), None);
     assert_eq!(round(&mut elections, &mut node, 2 * TIMEOUT), Some(2));
+}
+
+#[test]
+fn wait_does_not_run_out_while_a_broker_keeps_responding() {
+    let mut node = after_outage(&[1, 2, 3]);
+    node.cluster.expect(set("t", UNCLEAN, "true"));
+    let mut elections = Elections::default();
+    for (second, is_busy) in [(0, true), (2 * TIMEOUT, true), (2 * TIMEOUT + 1, false)] {
+        node.now = Duration::from_secs(second);
+        elections.start_round(node.local(), Some(CONNECTION));
+        let found = Found {
+            busy: is_busy.then_some(BrokerId(3)).into_iter().collect(),
+            ..Found::default()
+        };
+        let commands = elections.finish_round(node.local(), found, node.local());
+        assert_eq!(commands.is_empty(), is_busy, "in second {second}");
+    }
 }
 
 #[test]

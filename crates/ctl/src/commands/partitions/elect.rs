@@ -78,17 +78,8 @@ impl Elect {
             not_needed: selected.len() - items.len(),
             ..Outcome::default()
         };
-        let path = format!("/elections?validateOnly={}", self.dry_run);
         for batch in items.chunks(BATCH_SIZE) {
-            let request = ElectionsRequest {
-                partitions: batch.to_vec(),
-            };
-            let sent = connection.client.write(Method::POST, &path, Some(&request));
-            let stopped = || format!("elections stopped ({})", outcome.summary());
-            let response: BatchResponse = sent.await.with_context(stopped)?.body;
-            for (item, result) in batch.iter().zip(response.results) {
-                outcome.record(item, result);
-            }
+            self.elect(connection, batch.to_vec(), &mut outcome).await?;
         }
         outcome.warn_of_changes(&shown);
         if self.dry_run {
@@ -98,6 +89,35 @@ impl Elect {
         // Report failures even if printing failed on a closed pipe.
         ensure!(outcome.failed.is_empty(), outcome.explain_failures());
         printed
+    }
+
+    /// One request may not have the time to compare all logs, so unclean elections are repeated for
+    /// as long as some of them succeed.
+    async fn elect(
+        &self,
+        connection: &Connection,
+        partitions: Vec<ElectionItem>,
+        outcome: &mut Outcome,
+    ) -> anyhow::Result<()> {
+        let path = format!("/elections?validateOnly={}", self.dry_run);
+        let mut request = ElectionsRequest { partitions };
+        while !request.partitions.is_empty() {
+            let sent = connection.client.write(Method::POST, &path, Some(&request));
+            let stopped = || format!("elections stopped ({})", outcome.summary());
+            let response: BatchResponse = sent.await.with_context(stopped)?.body;
+            let repeats = self.unclean && response.results.iter().any(|it| it.error.is_none());
+            for (item, result) in std::mem::take(&mut request.partitions)
+                .into_iter()
+                .zip(response.results)
+            {
+                if repeats && result.error.is_some() {
+                    request.partitions.push(item);
+                } else {
+                    outcome.record(&item, result);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Writes to standard error, because scripts parse the result.

@@ -1,6 +1,6 @@
 //! The requests of the [`GapSearch`]es on one broker.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use dmq_metadata::longest_log::{LogEnd, Question};
 use kafka_protocol::messages::fetch_request::FetchPartition;
@@ -45,7 +45,9 @@ struct Probe {
 pub(super) struct Probes {
     /// The logs whose start has yet to be asked for.
     unstarted: ByTopic<Unchecked>,
-    queue: VecDeque<Probe>,
+    /// The first logs finish before later ones start, on every broker alike. A comparison that runs
+    /// out of time has then finished some partitions, rather than a part of each.
+    queue: BTreeMap<Question, Probe>,
     /// How often a fetch has exceeded a whole quota.
     shrinks: u32,
 }
@@ -63,7 +65,7 @@ impl Probes {
 
     pub(super) fn fetch(&self) -> Option<FetchRequest> {
         let mut asked = ByTopic::new();
-        for probe in self.queue.iter().take(self.next_count()) {
+        for probe in self.queue.values().take(self.next_count()) {
             wire::insert(&mut asked, &probe.topic, probe.log.question, probe);
         }
         let partition = |probe: &&Probe| {
@@ -101,7 +103,7 @@ impl Probes {
         let mut ends = Vec::new();
         for probe in probes {
             if probe.search.offset().is_some() {
-                self.queue.push_back(probe);
+                self.queue.insert(probe.log.question, probe);
             } else {
                 let gap = probe.search.found;
                 ends.push((
@@ -120,7 +122,7 @@ impl Probes {
     fn next_count(&self) -> usize {
         let limit = FETCH_BYTES / GROWTH_FACTOR.saturating_pow(self.shrinks);
         let mut total = 0;
-        let fitting = self.queue.iter().take_while(|probe| {
+        let fitting = self.queue.values().take_while(|probe| {
             total += probe.bytes;
             total <= limit
         });
@@ -155,7 +157,8 @@ impl Probes {
         reader: &mut Reader<'_>,
     ) -> Result<Vec<Probe>, ClientError> {
         let mut asked = BTreeMap::new();
-        for probe in self.queue.drain(..self.next_count()) {
+        let count = self.next_count();
+        for (_, probe) in std::iter::from_fn(|| self.queue.pop_first()).take(count) {
             let topic = probe.topic.clone();
             wire::insert(&mut asked, &topic, probe.log.question, probe);
         }

@@ -340,6 +340,45 @@ fn serve_probes(request: &FetchRequest, logs: &[TornLog]) -> Vec<u8> {
     response::<FetchRequest>(&all, FETCH_VERSION)
 }
 
+/// Returns an inquiry that is about to probe this many [`TornLog`]s.
+fn probing(count: u32) -> Inquiry {
+    let mut inquiry = Inquiry::default();
+    let mut starts = Vec::new();
+    for id in 0..count {
+        let log = Unchecked {
+            question: (TopicId::default(), PartitionId(id)).into(),
+            leader_epoch: 1,
+            end: LogEnd::new(Some(LeaderEpoch(0)), TornLog::END.cast_unsigned()),
+            is_compacted: false,
+        };
+        inquiry.probes.add("t", log);
+        let start = ListOffsetsPartitionResponse::default().with_offset(0);
+        starts.push(start.with_partition_index(id.cast_signed()));
+    }
+    let topic = ListOffsetsTopicResponse::default()
+        .with_name(TopicName("t".into()))
+        .with_partitions(starts);
+    let all = ListOffsetsResponse::default().with_topics(vec![topic]);
+    let listed = response::<ListOffsetsRequest>(&all, LIST_OFFSETS_VERSION);
+    inquiry.receive(&listed).unwrap();
+    inquiry
+}
+
+#[test]
+fn first_logs_are_searched_to_the_end_before_the_others() {
+    let logs = [TornLog {
+        kept: TornLog::END,
+        batch_bytes: 250_000,
+    }; 100];
+    let mut inquiry = probing(100);
+    for _ in 0..20 {
+        let request = inquiry.probes.fetch().unwrap();
+        inquiry.receive(&serve_probes(&request, &logs)).unwrap();
+    }
+    let finished = inquiry.ends.iter().map(|(question, _)| question.key.1.0);
+    assert_eq!(finished.take(3).collect::<Vec<_>>(), [0, 1, 2]);
+}
+
 #[test]
 fn batch_that_does_not_fit_a_response_is_never_taken_for_a_gap() {
     const KEPT_BYTES: usize = 300_000;
@@ -350,25 +389,7 @@ fn batch_that_does_not_fit_a_response_is_never_taken_for_a_gap() {
             batch_bytes: *rng.pick(&[70, 70, 20_000, 400_000]).unwrap(),
         };
         let logs: Vec<TornLog> = (0..8).map(&mut draw).collect();
-        let mut inquiry = Inquiry::default();
-        let mut starts = Vec::new();
-        for id in 0..8 {
-            let log = Unchecked {
-                question: (TopicId::default(), PartitionId(id)).into(),
-                leader_epoch: 1,
-                end: LogEnd::new(Some(LeaderEpoch(0)), TornLog::END.cast_unsigned()),
-                is_compacted: false,
-            };
-            inquiry.probes.add("t", log);
-            let start = ListOffsetsPartitionResponse::default().with_offset(0);
-            starts.push(start.with_partition_index(id.cast_signed()));
-        }
-        let topic = ListOffsetsTopicResponse::default()
-            .with_name(TopicName("t".into()))
-            .with_partitions(starts);
-        let all = ListOffsetsResponse::default().with_topics(vec![topic]);
-        let listed = response::<ListOffsetsRequest>(&all, LIST_OFFSETS_VERSION);
-        inquiry.receive(&listed).unwrap();
+        let mut inquiry = probing(8);
         while let Some(request) = inquiry.probes.fetch() {
             assert!(inquiry.expects_records());
             let mut response = serve_probes(&request, &logs);
