@@ -22,6 +22,7 @@ pub use self::elector::SHORT_WAIT;
 use self::elector::{ConnectionFailures, Elector};
 pub use self::log_ends::{LogEnds, Questions};
 use self::retries::ElectionRetries;
+use crate::removals::Heartbeats;
 use crate::{LocalState, active_term, batches};
 
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -84,10 +85,12 @@ struct Electing {
 }
 
 impl Elections {
+    /// `heartbeats` has each broker's latest.
     pub fn start_round(
         &mut self,
         local: LocalState<'_>,
         connection: Option<ConnectionSettings>,
+        heartbeats: &Heartbeats,
     ) -> RoundPlan {
         let LocalState { image, status, .. } = local;
         let earlier = self.0.take();
@@ -114,7 +117,7 @@ impl Elections {
             .0
             .insert(continued.unwrap_or_else(|| Electing::new(term, connection)));
         electing.connection = connection;
-        RoundPlan::Ask(electing.ask(image, local.now))
+        RoundPlan::Ask(electing.ask(image, heartbeats, local.now))
     }
 
     /// Returns the new gaps, the elections that are due in the `latest` state, and the new ceilings.
@@ -174,13 +177,13 @@ impl Electing {
         }
     }
 
-    fn ask(&mut self, image: &Image, now: Duration) -> Questions {
+    fn ask(&mut self, image: &Image, heartbeats: &Heartbeats, now: Duration) -> Questions {
         let mut questions = self.elector.observe(image, now);
         if self.connection.is_automatic {
             self.retries.start(image, &mut questions, now);
         }
         if questions.is_empty() || self.ceilings.delay(now) >= CEILINGS_DELAY_MAX {
-            for (leader, more) in self.ceilings.ask(image, now) {
+            for (leader, more) in self.ceilings.ask(image, heartbeats, now) {
                 questions.entry(leader).or_default().extend(more);
             }
         }

@@ -17,8 +17,7 @@ use crate::LocalState;
 /// The time between steps.
 pub const TICK: Duration = Duration::from_millis(200);
 
-/// The brokers that have sent a heartbeat since the last step, each with the end of the metadata
-/// that it had applied.
+/// Brokers that have sent a heartbeat, each with the end of the metadata that it had applied.
 pub type Heartbeats = BTreeMap<BrokerId, u64>;
 
 /// The memory of the active controller during one term.
@@ -30,8 +29,8 @@ pub struct Removals {
 }
 
 impl Removals {
-    /// A heartbeat counts in only one step, so that a command that fails is not repeated on old
-    /// evidence.
+    /// `heartbeats` has only those since the last step, so that a command that fails is not repeated
+    /// on old evidence.
     pub fn step(&mut self, local: LocalState<'_>, heartbeats: &Heartbeats) -> Vec<Command> {
         let LocalState { image, status, .. } = local;
         let before = std::mem::take(&mut self.due);

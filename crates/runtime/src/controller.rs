@@ -98,7 +98,11 @@ impl Controller {
             tokio::spawn(Tenure::each(handle(), noop_writer::run_for_kafka)),
             tokio::spawn(kafka::run(handle(), config.kafka.clone(), driver())),
             clients.spawn(self.brokers.clone().run(handle())),
-            clients.spawn(longest_log::run(handle(), self.brokers.clone())),
+            clients.spawn(longest_log::run(
+                handle(),
+                self.brokers.clone(),
+                Arc::clone(&self.activity),
+            )),
             clients.spawn(Arc::clone(&self.jobs).run()),
         ];
         if let Some(interval) = config.raft.max_idle_interval {

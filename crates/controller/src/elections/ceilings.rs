@@ -6,10 +6,12 @@ use std::time::Duration;
 use dmq_metadata::ceilings::{Ceiling, is_absent};
 use dmq_metadata::longest_log::{LogEnd, applies};
 use dmq_metadata::{
-    BrokerId, FeatureLevel, Image, LeaderEpoch, Partition, ReplicaCeiling, ReplicaKey,
+    BrokerId, FeatureLevel, Image, LeaderEpoch, Partition, PartitionEpoch, ReplicaCeiling,
+    ReplicaKey,
 };
 
 use super::Questions;
+use crate::removals::Heartbeats;
 
 /// Lets the new leaders take over, and a broker that is shutting down stop fetching.
 const ABSENT_DELAY: Duration = Duration::from_secs(2);
@@ -32,6 +34,8 @@ struct Timer {
     /// The timer starts over if either of these changes.
     is_absent: bool,
     leader_epoch: LeaderEpoch,
+    /// The partition's epoch, and the metadata's end when that was first seen.
+    seen: (PartitionEpoch, u64),
     /// `None` once the leader has confirmed the stored ceiling.
     due_at: Option<Duration>,
     backoff: Duration,
@@ -44,8 +48,14 @@ impl Ceilings {
         now.saturating_sub(self.next_scan)
     }
 
-    /// Returns the questions for the leaders that are due.
-    pub(super) fn ask(&mut self, image: &Image, now: Duration) -> Questions {
+    /// Returns the questions for the leaders that are due, and have read the partition's latest row.
+    /// Until then, a leader may count the replica as in sync, and acknowledge more records with it.
+    pub(super) fn ask(
+        &mut self,
+        image: &Image,
+        heartbeats: &Heartbeats,
+        now: Duration,
+    ) -> Questions {
         if image.feature_level() < FeatureLevel::CEILINGS || now < self.next_scan {
             return Questions::new();
         }
@@ -61,7 +71,13 @@ impl Ceilings {
                 .copied()
                 .filter(|old| old.continues_as(new));
             let timer = timer.get_or_insert(new);
-            if timer.fire(now) {
+            if timer.seen.0 != new.seen.0 {
+                timer.seen = new.seen;
+            }
+            // An offset beyond the log's end belongs to another history.
+            let fresh = timer.seen.1..=image.kafka_offset();
+            let is_informed = heartbeats.get(&leader).is_some_and(|it| fresh.contains(it));
+            if timer.fire(now, is_informed) {
                 due.insert((leader, partition.key()));
             }
             self.timers.insert(replica, *timer);
@@ -122,6 +138,7 @@ impl Timer {
         Self {
             is_absent,
             leader_epoch: partition.leader_epoch,
+            seen: (partition.partition_epoch, image.kafka_offset()),
             due_at: Some(now + delay),
             backoff: ABSENT_DELAY,
             is_asked: false,
@@ -133,8 +150,8 @@ impl Timer {
     }
 
     /// Returns whether the leader is to be asked now, and schedules the retry.
-    fn fire(&mut self, now: Duration) -> bool {
-        self.is_asked = self.due_at.is_some_and(|due_at| now >= due_at);
+    fn fire(&mut self, now: Duration, is_informed: bool) -> bool {
+        self.is_asked = is_informed && self.due_at.is_some_and(|due_at| now >= due_at);
         if self.is_asked {
             self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
             self.due_at = Some(now + self.backoff);

@@ -48,6 +48,8 @@ struct Scene {
     logs: [Option<LogEnd>; 3],
     /// What each broker responds to a question about an earlier epoch.
     earlier_parts: [Option<LogEnd>; 3],
+    /// Where the brokers have stopped reading the metadata, if they have.
+    read_offset: Option<u64>,
     /// The latest audit event.
     event: String,
 }
@@ -89,6 +91,7 @@ impl Scene {
             denies: false,
             logs: [end(0, 5), end(0, 8), end(0, 9)].map(Some),
             earlier_parts: [None; 3],
+            read_offset: None,
             event: String::new(),
         }
     }
@@ -221,7 +224,12 @@ impl Scene {
         let mut node = Node::controller(self.cluster.clone());
         node.now = Duration::from_secs(second);
         let local = node.local();
-        match self.elections.start_round(local, Some(self.connection)) {
+        let read = self.read_offset.unwrap_or(local.image.kafka_offset());
+        let heartbeats = (1..=3).map(|id| (BrokerId(id), read)).collect();
+        match self
+            .elections
+            .start_round(local, Some(self.connection), &heartbeats)
+        {
             RoundPlan::Configure(command) => {
                 self.run(command);
                 self.round(second)

@@ -12,7 +12,7 @@ use dmq_metadata::{
 };
 use tokio::time::sleep;
 
-use super::{Moment, Tenure};
+use super::{Activity, Moment, Tenure};
 use crate::brokers::{BrokerClient, InFlight, LogEndClient, TIMEOUT, blocking};
 use crate::handle::{CommandRequest, Handle, HandleError};
 
@@ -20,12 +20,12 @@ use crate::handle::{CommandRequest, Handle, HandleError};
 const COMPARISON_MAX: Duration = Duration::from_secs(10);
 
 /// Runs forever, on every node.
-pub(super) async fn run(handle: Handle, brokers: BrokerClient) {
+pub(super) async fn run(handle: Handle, brokers: BrokerClient, activity: Arc<Activity>) {
     let client = brokers.log_ends.as_ref();
     let mut elections = Elections::default();
     let mut in_flight = InFlight::default();
     loop {
-        let finished = Box::pin(round(&handle, client, elections, &mut in_flight)).await;
+        let finished = Box::pin(round(&handle, client, &activity, elections, &mut in_flight)).await;
         elections = finished.unwrap_or_else(|error| {
             tracing::warn!(error, "failed to run unclean leader elections; retrying");
             Elections::default()
@@ -39,14 +39,16 @@ pub(super) async fn run(handle: Handle, brokers: BrokerClient) {
 async fn round(
     handle: &Handle,
     client: Option<&Arc<LogEndClient>>,
+    activity: &Activity,
     mut elections: Elections,
     in_flight: &mut InFlight,
 ) -> Result<Elections, String> {
+    let heartbeats = activity.positions().heartbeats_since(Duration::ZERO);
     let asked = Moment::of(handle);
     let connection = client.map(|it| it.connection(&asked.view.image));
     let start = move || {
         (
-            elections.start_round(asked.local(), connection),
+            elections.start_round(asked.local(), connection, &heartbeats),
             elections,
             asked,
         )

@@ -161,6 +161,22 @@ fn ceiling_is_not_stored_if_its_replica_was_in_sync_after_the_leader_responded()
 }
 
 #[test]
+fn leader_is_asked_only_once_it_knows_that_the_replica_is_out_of_sync() {
+    let mut scene = Scene::new();
+    scene.cluster.set_isr("t", 0, &[1, 2]);
+    scene.tick(1);
+    scene.cluster.set_isr("t", 0, &[1, 2, 3]);
+    scene.read_offset = Some(scene.cluster.image.kafka_offset());
+    scene.run(Command::FenceBrokers(scene.cluster.sessions(&[2, 3])));
+    scene.cluster.unfence(3);
+    scene.wait(2);
+    assert_eq!(scene.ceilings(), [None; 3]);
+    scene.read_offset = None;
+    scene.tick(2 * YEAR);
+    assert_eq!(scene.ceilings(), [None, Some(5), Some(5)]);
+}
+
+#[test]
 fn ceiling_from_a_backup_does_not_count() {
     let mut scene = Scene::with_lonely_leader(5);
     start_new_history_at(&mut scene.cluster.image, LogIndex(1 << 32)).unwrap();

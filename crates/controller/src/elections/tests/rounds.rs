@@ -9,6 +9,7 @@ use dmq_raft::Role;
 use super::{CONNECTION, Scene, TIMEOUT, UNCLEAN, compare, end};
 use crate::elections::{Elections, Found, RoundPlan};
 use crate::fixtures::Node;
+use crate::removals::Heartbeats;
 
 /// Returns a controller after a power cut, from which only the given brokers have returned.
 fn after_outage(recovered: &[u32]) -> Node {
@@ -20,7 +21,7 @@ fn after_outage(recovered: &[u32]) -> Node {
 /// Runs a round in which each log ends at its broker's ID, and returns the leader.
 fn round(elections: &mut Elections, node: &mut Node, second: u64) -> Option<u32> {
     node.now = Duration::from_secs(second);
-    let commands = match elections.start_round(node.local(), Some(CONNECTION)) {
+    let commands = match elections.start_round(node.local(), Some(CONNECTION), &Heartbeats::new()) {
         RoundPlan::Configure(command) => vec![command],
         RoundPlan::StandBy => Vec::new(),
         RoundPlan::Ask(questions) => {
@@ -72,7 +73,7 @@ fn wait_does_not_run_out_while_a_broker_keeps_responding() {
     let mut elections = Elections::default();
     for (second, is_busy) in [(0, true), (2 * TIMEOUT, true), (2 * TIMEOUT + 1, false)] {
         node.now = Duration::from_secs(second);
-        elections.start_round(node.local(), Some(CONNECTION));
+        elections.start_round(node.local(), Some(CONNECTION), &Heartbeats::new());
         let found = Found {
             busy: is_busy.then_some(BrokerId(3)).into_iter().collect(),
             ..Found::default()
@@ -86,7 +87,7 @@ fn wait_does_not_run_out_while_a_broker_keeps_responding() {
 fn comparison_is_enabled_during_a_hold_but_not_disabled() {
     let mut node = after_outage(&[]);
     node.status.is_leadership_frozen = true;
-    let plan = Elections::default().start_round(node.local(), None);
+    let plan = Elections::default().start_round(node.local(), None, &Heartbeats::new());
     assert!(matches!(plan, RoundPlan::StandBy), "{plan:?}");
     node.cluster.expect(compare(false));
     round(&mut Elections::default(), &mut node, 0);

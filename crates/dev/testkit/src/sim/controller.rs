@@ -205,7 +205,13 @@ impl Controller {
             has_worked: true,
             election_wait: Duration::from_micros(ELECTION_WAIT),
         });
-        let questions = match self.elections.start_round(local, connection) {
+        let responding = around
+            .cluster
+            .brokers
+            .iter()
+            .filter(|(_, it)| it.health.responds());
+        let heartbeats = responding.map(|(id, it)| (*id, it.read_offset)).collect();
+        let questions = match self.elections.start_round(local, connection, &heartbeats) {
             RoundPlan::Configure(command) => return vec![command],
             RoundPlan::Ask(questions) => questions,
             RoundPlan::StandBy => Questions::new(),

@@ -46,7 +46,7 @@ pub(crate) enum Input {
     /// An empty target cancels.
     Reassign(&'static [u32]),
     /// The controller runs a round of elections in which only this broker responds.
-    Report(Id, Report),
+    Report(Responder),
     /// A broker that has read all metadata sends a heartbeat.
     Heartbeat(Id),
     /// What the controller has proposed is applied.
@@ -57,6 +57,14 @@ pub(crate) enum Input {
     AddEpoch,
     /// Only bookkeeping: no broker refers to this epoch any longer.
     RemoveEpoch(Epoch),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Responder {
+    pub(crate) id: Id,
+    pub(crate) report: Report,
+    /// Whether it leads on an earlier row of the same leader epoch.
+    pub(crate) is_stale: bool,
 }
 
 /// The partition's row, as brokers read it.
@@ -246,7 +254,7 @@ impl Quorum {
                 partition_epoch: None,
             }),
             Input::Reassign(target) => reassign(TOPIC, 0, target),
-            Input::Report(id, report) => return self.run_round(Some((id, report))),
+            Input::Report(responder) => return self.run_round(Some(responder)),
             Input::Heartbeat(id) => {
                 self.summary.proposal.is_none().then_some(())?;
                 self.receive_heartbeats(Set::only(id), self.cluster.image.kafka_offset());
@@ -335,7 +343,7 @@ impl Quorum {
     }
 
     /// Returns `None` unless the round has a question for the broker that responds.
-    fn run_round(&mut self, responder: Option<(Id, Report)>) -> Option<()> {
+    fn run_round(&mut self, responder: Option<Responder>) -> Option<()> {
         // The server starts no round while it waits for a commit.
         if self.summary.proposal.is_some() {
             return None;
@@ -347,9 +355,13 @@ impl Quorum {
             image: &self.cluster.image,
             status: &status,
         };
-        let questions = ask(&mut self.elections, local);
+        let read = match responder {
+            Some(responder) if !responder.is_stale => local.image.kafka_offset(),
+            _ => self.changed_at,
+        };
+        let questions = ask(&mut self.elections, local, read);
         let mut found = Found::default();
-        if let Some((id, report)) = responder {
+        if let Some(Responder { id, report, .. }) = responder {
             let broker = BrokerId(id.into());
             let question = *questions.get(&broker)?.first()?;
             let end = report.log_end(&self.epochs, question.up_to);
@@ -448,14 +460,20 @@ impl Proposal {
     }
 }
 
-fn ask(elections: &mut Elections, local: LocalState<'_>) -> Questions {
+/// `read` is the end of the metadata in every broker's latest heartbeat.
+fn ask(elections: &mut Elections, local: LocalState<'_>, read: u64) -> Questions {
+    let heartbeats = Set::ALL
+        .iter()
+        .map(|id| (BrokerId(id.into()), read))
+        .collect();
     let connection = ConnectionSettings {
         is_automatic: false,
         has_listener: true,
         has_worked: true,
         election_wait: Duration::ZERO,
     };
-    let RoundPlan::Ask(questions) = elections.start_round(local, Some(connection)) else {
+    let RoundPlan::Ask(questions) = elections.start_round(local, Some(connection), &heartbeats)
+    else {
         unreachable!("the node is the controller, and compares logs");
     };
     questions

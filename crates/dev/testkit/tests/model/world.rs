@@ -3,7 +3,7 @@
 use crate::basics::{Id, Set};
 use crate::broker::Broker;
 use crate::promise::{Brokers, Ledger, Loss};
-use crate::quorum::{Input, Kind};
+use crate::quorum::{Input, Kind, Responder};
 use crate::quorums::{Handle, Quorums};
 use crate::scenarios::{Budget, Scenario};
 
@@ -195,7 +195,11 @@ impl World {
                     self.read_metadata(id, quorums)?;
                 }
                 let broker = self.brokers[usize::from(id)];
-                Input::Report(id, broker.report(scenario.finds_gaps))
+                Input::Report(Responder {
+                    id,
+                    report: broker.report(scenario.finds_gaps),
+                    is_stale: broker.is_stale,
+                })
             }
             Action::Heartbeat(id) => {
                 self.read_metadata(id, quorums)?;
