@@ -64,7 +64,8 @@ pub struct Found {
     /// The brokers that could not be asked. One that is slow, throttled or denies a topic is not
     /// among them.
     pub failed: BTreeSet<BrokerId>,
-    /// The brokers that keep responding, but may need longer. No deadline passes over them.
+    /// The brokers that keep responding, but may need longer. Neither a request nor the end of
+    /// `election_wait` passes over them.
     pub busy: BTreeSet<BrokerId>,
 }
 
