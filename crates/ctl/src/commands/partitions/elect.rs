@@ -91,8 +91,6 @@ impl Elect {
         printed
     }
 
-    /// One request may not have the time to compare all logs, so unclean elections are repeated for
-    /// as long as some of them succeed.
     async fn elect(
         &self,
         connection: &Connection,
@@ -105,17 +103,7 @@ impl Elect {
             let sent = connection.client.write(Method::POST, &path, Some(&request));
             let stopped = || format!("elections stopped ({})", outcome.summary());
             let response: BatchResponse = sent.await.with_context(stopped)?.body;
-            let repeats = self.unclean && response.results.iter().any(|it| it.error.is_none());
-            for (item, result) in std::mem::take(&mut request.partitions)
-                .into_iter()
-                .zip(response.results)
-            {
-                if repeats && result.error.is_some() {
-                    request.partitions.push(item);
-                } else {
-                    outcome.record(&item, result);
-                }
-            }
+            request.partitions = outcome.settle(request.partitions, response.results);
         }
         Ok(())
     }
@@ -204,6 +192,25 @@ impl Elect {
 }
 
 impl Outcome {
+    /// Records a response, and returns the elections to repeat. One request may not have the time to
+    /// compare all logs, so unclean elections are repeated for as long as some of them succeed.
+    fn settle(
+        &mut self,
+        items: Vec<ElectionItem>,
+        results: Vec<OperationResult>,
+    ) -> Vec<ElectionItem> {
+        let has_progress = results.iter().any(|result| result.error.is_none());
+        let mut repeated = Vec::new();
+        for (item, result) in items.into_iter().zip(results) {
+            if has_progress && result.error.is_some() && item.kind == Some(ElectionType::Unclean) {
+                repeated.push(item);
+            } else {
+                self.record(&item, result);
+            }
+        }
+        repeated
+    }
+
     fn record(&mut self, item: &ElectionItem, result: OperationResult) {
         let topic_name = item.topic_name.clone();
         match (result.error, result.partition) {
@@ -295,5 +302,55 @@ impl Outcome {
             ]);
         }
         lines.join("\n")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Elects partitions 0 to 2 through a server that finishes one in each request, but never the
+    /// last. Returns the number of requests, and the summary.
+    fn elect(kind: ElectionType) -> (u32, String) {
+        let item = |partition_id| ElectionItem {
+            partition_id,
+            kind: Some(kind),
+            ..ElectionItem::default()
+        };
+        let (mut items, mut outcome) = (Vec::from([0, 1, 2].map(item)), Outcome::default());
+        let mut requests = 0;
+        while !items.is_empty() {
+            let respond = |item: &ElectionItem| result(item.partition_id == requests.min(1));
+            let results = items.iter().map(respond).collect();
+            items = outcome.settle(items, results);
+            requests += 1;
+        }
+        (requests, outcome.summary())
+    }
+
+    fn result(is_elected: bool) -> OperationResult {
+        let body = if is_elected {
+            json!({"topicName": "t", "partition": {
+                "partitionId": 0, "leaderId": 1, "leaderEpoch": 1, "partitionEpoch": 1,
+                "replicas": [1], "isr": [1], "leaderRecoveryState": "RECOVERING",
+            }})
+        } else {
+            json!({"topicName": "t", "error": {
+                "type": "about:blank", "title": "Conflict", "status": 409,
+                "code": "ELIGIBLE_LEADERS_NOT_AVAILABLE", "detail": "retry",
+                "retriable": false, "outcomeUnknown": false,
+            }})
+        };
+        serde_json::from_value(body).unwrap()
+    }
+
+    #[test]
+    fn only_unclean_elections_are_repeated_and_only_while_some_succeed() {
+        let summary = "2 elected, 0 not needed, 1 failed".to_owned();
+        assert_eq!(elect(ElectionType::Unclean), (3, summary));
+        let summary = "1 elected, 0 not needed, 2 failed".to_owned();
+        assert_eq!(elect(ElectionType::Preferred), (1, summary));
     }
 }
