@@ -22,7 +22,7 @@ pub use self::elector::SHORT_WAIT;
 use self::elector::{ConnectionFailures, Elector};
 pub use self::log_ends::{LogEnds, Questions};
 use self::retries::ElectionRetries;
-use crate::removals::Heartbeats;
+use crate::heartbeats::Heartbeats;
 use crate::{LocalState, active_term, batches};
 
 const INTERVAL: Duration = Duration::from_millis(200);

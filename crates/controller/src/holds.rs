@@ -17,7 +17,7 @@ use dmq_replica::HeldBroker;
 
 use self::fetches::FOREIGN_HELD_FOR;
 pub use self::fetches::{FetchState, LastFetch, Position};
-use crate::removals::Heartbeats;
+use crate::heartbeats::Heartbeats;
 use crate::stalls::Contacts;
 
 /// How long a broker that has stopped fetching is still listed, as in Kafka.

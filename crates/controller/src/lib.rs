@@ -14,6 +14,7 @@ pub mod elections;
 #[cfg(test)]
 mod fixtures;
 pub mod handshakes;
+pub mod heartbeats;
 pub mod holds;
 pub mod incarnation;
 pub mod jobs;

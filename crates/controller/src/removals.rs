@@ -8,24 +8,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dmq_metadata::{
-    BrokerId, Command, Confirmation, DropReplicas, FeatureLevel, OPERATIONS_MAX, PartitionEpoch,
-    PartitionKey, reassignment,
+    BrokerId, Command, Confirmation, DropReplicas, FeatureLevel, OPERATIONS_MAX, PartitionKey,
+    reassignment,
 };
 
 use crate::LocalState;
+use crate::heartbeats::{Heartbeats, SeenRow};
 
 /// The time between steps.
 pub const TICK: Duration = Duration::from_millis(200);
 
-/// Brokers that have sent a heartbeat, each with the end of the metadata that it had applied.
-pub type Heartbeats = BTreeMap<BrokerId, u64>;
-
 /// The memory of the active controller during one term.
 #[derive(Clone, Debug, Default)]
 pub struct Removals {
-    /// For each partition that can drop a replica, its epoch and the metadata's end when that was
-    /// first seen.
-    due: BTreeMap<PartitionKey, (PartitionEpoch, u64)>,
+    /// The partitions that can drop a replica.
+    due: BTreeMap<PartitionKey, SeenRow>,
 }
 
 impl Removals {
@@ -42,13 +39,9 @@ impl Removals {
             let Some(after) = reassignment::after_removal(image, row) else {
                 continue;
             };
-            let seen = before.get(&row.key());
-            let seen = seen.filter(|(epoch, _)| *epoch == row.partition_epoch);
-            let since = seen.map_or(image.kafka_offset(), |(_, offset)| *offset);
-            self.due.insert(row.key(), (row.partition_epoch, since));
-            // An offset beyond the log's end belongs to another history.
-            let fresh = since..=image.kafka_offset();
-            let is_fresh = |id: &BrokerId| heartbeats.get(id).is_some_and(|it| fresh.contains(it));
+            let seen = SeenRow::observe(before.get(&row.key()).copied(), image, row);
+            self.due.insert(row.key(), seen);
+            let is_fresh = |id: &BrokerId| seen.is_read_by(image, heartbeats, *id);
             let witness = after.isr.iter().copied().find(is_fresh);
             confirmations.extend(witness.map(|broker_id| Confirmation {
                 topic_id: row.topic_id,

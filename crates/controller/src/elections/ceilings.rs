@@ -6,12 +6,11 @@ use std::time::Duration;
 use dmq_metadata::ceilings::{Ceiling, is_absent};
 use dmq_metadata::longest_log::{LogEnd, applies};
 use dmq_metadata::{
-    BrokerId, FeatureLevel, Image, LeaderEpoch, Partition, PartitionEpoch, ReplicaCeiling,
-    ReplicaKey,
+    BrokerId, FeatureLevel, Image, LeaderEpoch, Partition, ReplicaCeiling, ReplicaKey,
 };
 
 use super::Questions;
-use crate::removals::Heartbeats;
+use crate::heartbeats::{Heartbeats, SeenRow};
 
 /// Lets the new leaders take over, and a broker that is shutting down stop fetching.
 const ABSENT_DELAY: Duration = Duration::from_secs(2);
@@ -34,8 +33,7 @@ struct Timer {
     /// The timer starts over if either of these changes.
     is_absent: bool,
     leader_epoch: LeaderEpoch,
-    /// The partition's epoch, and the metadata's end when that was first seen.
-    seen: (PartitionEpoch, u64),
+    seen: SeenRow,
     /// `None` once the leader has confirmed the stored ceiling.
     due_at: Option<Duration>,
     backoff: Duration,
@@ -71,12 +69,8 @@ impl Ceilings {
                 .copied()
                 .filter(|old| old.continues_as(new));
             let timer = timer.get_or_insert(new);
-            if timer.seen.0 != new.seen.0 {
-                timer.seen = new.seen;
-            }
-            // An offset beyond the log's end belongs to another history.
-            let fresh = timer.seen.1..=image.kafka_offset();
-            let is_informed = heartbeats.get(&leader).is_some_and(|it| fresh.contains(it));
+            timer.seen = SeenRow::observe(Some(timer.seen), image, partition);
+            let is_informed = timer.seen.is_read_by(image, heartbeats, leader);
             if timer.fire(now, is_informed) {
                 due.insert((leader, partition.key()));
             }
@@ -138,7 +132,7 @@ impl Timer {
         Self {
             is_absent,
             leader_epoch: partition.leader_epoch,
-            seen: (partition.partition_epoch, image.kafka_offset()),
+            seen: SeenRow::observe(None, image, partition),
             due_at: Some(now + delay),
             backoff: ABSENT_DELAY,
             is_asked: false,

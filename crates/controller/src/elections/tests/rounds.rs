@@ -9,7 +9,7 @@ use dmq_raft::Role;
 use super::{CONNECTION, Scene, TIMEOUT, UNCLEAN, compare, end};
 use crate::elections::{Elections, Found, RoundPlan};
 use crate::fixtures::Node;
-use crate::removals::Heartbeats;
+use crate::heartbeats::Heartbeats;
 
 /// Returns a controller after a power cut, from which only the given brokers have returned.
 fn after_outage(recovered: &[u32]) -> Node {

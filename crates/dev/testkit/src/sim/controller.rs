@@ -10,7 +10,8 @@ use dmq_controller::crashes::{ConnectionId, CrashDetector, ProbeOutcome, address
 use dmq_controller::elections::{
     ConnectionSettings, Elections, Found, Questions, RoundPlan, SHORT_WAIT,
 };
-use dmq_controller::removals::{Heartbeats, Removals};
+use dmq_controller::heartbeats::Heartbeats;
+use dmq_controller::removals::Removals;
 use dmq_controller::stalls::{
     self, Contacts, Finding, Observations, Question, Reading, StallDetector, Timeouts,
 };

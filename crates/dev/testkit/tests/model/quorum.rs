@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use dmq_controller::LocalState;
 use dmq_controller::elections::{ConnectionSettings, Elections, Found, Questions, RoundPlan};
-use dmq_controller::removals::{Heartbeats, Removals};
+use dmq_controller::heartbeats::Heartbeats;
+use dmq_controller::removals::Removals;
 use dmq_metadata::ceilings::Ceiling;
 use dmq_metadata::fixtures::{
     Cluster, assigned, by_name, isr_proposal, kafka_broker, reassign, serving_at, set,
