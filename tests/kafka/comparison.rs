@@ -2,13 +2,14 @@
 
 use std::fs;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use dmq_harness::kafka::{Broker, Distribution};
 use dmq_harness::local::{Quorum, QuorumOptions, free_port};
 use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
 
 use crate::cluster::{BOOTSTRAP_SERVERS, Cluster};
+use crate::longest_log::kill_all;
 use crate::restore::wait_for_records;
 
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -89,6 +90,30 @@ async fn election_waits_for_throttled_brokers() -> anyhow::Result<()> {
     cluster.test(steps).await
 }
 
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn repeated_request_elects_a_throttled_broker() -> anyhow::Result<()> {
+    let cluster = Cluster::new(Quorum::start(&options()).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        start_and_write(cluster).await?;
+        set_request_quota(cluster, 1.0).await?;
+        kill_all(cluster).await?;
+        cluster.brokers[0].start()?;
+        cluster.brokers[0].wait_until_ready().await?;
+        let is_elected = async |cluster: &mut Cluster| {
+            let printed = dmqctl(cluster, "partitions elect --unclean --all 2>&1 || true")?;
+            println!("{printed}");
+            Ok(printed.contains("1 elected"))
+        };
+        cluster.until("a request succeeds", is_elected).await?;
+        set_request_quota(cluster, 1_000.0).await?;
+        cluster.brokers[1].start()?;
+        cluster.brokers[1].wait_until_ready().await?;
+        expect_all_records(cluster).await
+    };
+    cluster.test(steps).await
+}
+
 fn options() -> QuorumOptions {
     QuorumOptions::of(1).with_kafka()
 }
@@ -140,14 +165,7 @@ async fn create(cluster: &mut Cluster, topic: &str) -> anyhow::Result<()> {
 
 /// The last known leader, which would win without a comparison, loses half of its log.
 async fn cut_power(cluster: &mut Cluster) -> anyhow::Result<()> {
-    cluster.step("cutting the power");
-    cluster.brokers.iter_mut().try_for_each(Broker::kill)?;
-    let is_dark = async |cluster: &mut Cluster| {
-        Ok(get(cluster, "/broker-health").await?["onlineBrokers"] == 0)
-    };
-    cluster.until("all brokers are fenced", is_dark).await?;
-    let last = get(cluster, "/topics/cut/partitions/0").await?["lastKnownLeaderId"].as_u64();
-    let last = usize::try_from(last.context("no last known leader")?)?;
+    let last = kill_all(cluster).await?;
     let segment = cluster.brokers[last].log_dirs()[0].join("cut-0/00000000000000000000.log");
     let bytes = fs::read(&segment)?;
     fs::write(&segment, &bytes[..bytes.len() / 2])?;

@@ -6,6 +6,7 @@
 mod ceilings;
 mod elector;
 mod log_ends;
+mod requests;
 mod retries;
 
 use std::collections::BTreeSet;
@@ -21,6 +22,7 @@ use self::ceilings::Ceilings;
 pub use self::elector::SHORT_WAIT;
 use self::elector::{ConnectionFailures, Elector};
 pub use self::log_ends::{LogEnds, Questions};
+pub use self::requests::SilentBrokers;
 use self::retries::ElectionRetries;
 use crate::heartbeats::Heartbeats;
 use crate::{LocalState, active_term, batches};

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use dmq_controller::elections::{ConnectionSettings, Found, Questions, SHORT_WAIT};
+use dmq_controller::elections::{ConnectionSettings, Found, LogEnds, Questions, SHORT_WAIT};
 use dmq_kafka::client::advice::grant_on_topics;
 use dmq_kafka::client::log_ends::Inquiry;
 use dmq_kafka::client::{ClientError, discovery};
@@ -37,6 +37,8 @@ pub(crate) struct LogEndClient {
     pub(super) has_worked: AtomicBool,
     /// The online brokers that had not reported all their log ends after the elections' last round.
     pub(crate) unanswered: ArcSwap<BTreeSet<BrokerId>>,
+    /// What clients' requests have found and left running, so that a retry continues their work.
+    requested: Mutex<(LogEnds, InFlight)>,
     errors: Mutex<BTreeMap<BrokerId, (BrokerEpoch, String)>>,
     /// Until when an election needs the whole quota that a broker allows the controller.
     reserved_until: Mutex<BTreeMap<BrokerId, Duration>>,
@@ -81,6 +83,7 @@ impl LogEndClient {
             client: Client::new(config, cluster),
             has_worked: AtomicBool::new(false),
             unanswered: ArcSwap::default(),
+            requested: Mutex::default(),
             errors: Mutex::default(),
             reserved_until: Mutex::default(),
         }
@@ -128,6 +131,11 @@ impl LogEndClient {
             in_flight.0.extend(unfinished);
         }
         all
+    }
+
+    /// Returns what earlier requests have left, and leaves `next` in its place.
+    pub(crate) fn swap_requested(&self, next: (LogEnds, InFlight)) -> (LogEnds, InFlight) {
+        mem::replace(&mut lock(&self.requested), next)
     }
 
     /// Drops the errors of the brokers that are no longer asked.
@@ -259,9 +267,7 @@ impl LogEndClient {
             let until = uptime() + inquiry.backoff() + SHORT_WAIT;
             progress.send_modify(|progress| {
                 progress.ends.append(&mut inquiry.ends);
-                if !inquiry.is_starved() {
-                    progress.expected_by = until;
-                }
+                progress.expected_by = until;
             });
             if inquiry.backoff() >= SHORT_WAIT {
                 lock(&self.reserved_until).insert(broker.id, until);

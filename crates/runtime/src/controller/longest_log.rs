@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use dmq_controller::elections::{BACKOFF, Elections, LogEnds, RoundPlan, SHORT_WAIT, record_gaps};
+use dmq_controller::elections::{
+    BACKOFF, Elections, LogEnds, RoundPlan, SHORT_WAIT, SilentBrokers, record_gaps,
+};
 use dmq_metadata::longest_log::LogChoice;
 use dmq_metadata::{
-    BrokerId, Command, Election, Image, Partition, PartitionKey, ReplicaGap, UpdateLeader,
-    longest_log,
+    Command, Election, Image, Partition, PartitionKey, ReplicaGap, UpdateLeader, longest_log,
 };
 use tokio::time::sleep;
 
@@ -30,7 +31,13 @@ pub(super) async fn run(handle: Handle, brokers: BrokerClient, activity: Arc<Act
             tracing::warn!(error, "failed to run unclean leader elections; retrying");
             Elections::default()
         });
-        let interval = elections.interval(&handle.view().image);
+        let view = handle.view();
+        if let Some(client) = client.filter(|_| view.image.counts().offline_partitions == 0) {
+            // No retry is left to continue.
+            client.swap_requested(Default::default());
+        }
+        let interval = elections.interval(&view.image);
+        drop(view);
         sleep(interval).await;
     }
 }
@@ -175,25 +182,23 @@ pub async fn compare_logs(
     let Some(client) = &brokers.log_ends else {
         return Ok(Comparison::default());
     };
-    let (mut ends, mut in_flight) = (LogEnds::default(), InFlight::default());
-    let (mut questions, mut silent) = (ends.missing(image, keys), BTreeSet::new());
-    let started = Instant::now();
-    loop {
-        let asked: BTreeSet<BrokerId> = questions.keys().copied().collect();
+    let (mut ends, mut in_flight) = client.swap_requested(Default::default());
+    let (started, mut silent) = (Instant::now(), SilentBrokers::default());
+    let mut questions = silent.questions(image, &ends, keys);
+    while !questions.is_empty() && started.elapsed() < COMPARISON_MAX {
+        let asked = questions.keys().copied().collect();
         let left = SHORT_WAIT.saturating_sub(started.elapsed());
         let found = client.ask(image, questions, left, &mut in_flight).await;
+        silent.record(&asked, &found, started.elapsed());
         for (broker, question, end) in found.ends {
             ends.record(image, broker, question, end);
         }
-        if started.elapsed() + BACKOFF * 2 > SHORT_WAIT {
-            silent.extend(asked.difference(&found.busy).copied());
+        questions = silent.questions(image, &ends, keys);
+        if !questions.is_empty() {
+            sleep(BACKOFF).await;
         }
-        questions = ends.missing(image, keys);
-        questions.retain(|broker, _| !silent.contains(broker));
-        if questions.is_empty() || started.elapsed() + BACKOFF > COMPARISON_MAX {
-            let unfinished = questions.values().flatten().map(|it| it.key).collect();
-            return Ok(Comparison { ends, unfinished });
-        }
-        sleep(BACKOFF).await;
     }
+    client.swap_requested((ends.clone(), in_flight));
+    let unfinished = questions.values().flatten().map(|it| it.key).collect();
+    Ok(Comparison { ends, unfinished })
 }
