@@ -83,12 +83,6 @@ mod short {
 
     #[test]
     #[ignore = "needs an optimised build: cargo xtask test model"]
-    fn three_replicas_diverge() {
-        verify(scenarios::DIVERGENCE, &[COMPARED, DIVERGED, TWO_LEADERS]);
-    }
-
-    #[test]
-    #[ignore = "needs an optimised build: cargo xtask test model"]
     fn pair_diverges() {
         verify(
             scenarios::PAIR_DIVERGENCE,
@@ -151,6 +145,12 @@ mod short {
 
 mod long {
     use super::*;
+
+    #[test]
+    #[ignore = "needs an optimised build: cargo xtask test model"]
+    fn three_replicas_diverge() {
+        verify(scenarios::DIVERGENCE, &[COMPARED, DIVERGED, TWO_LEADERS]);
+    }
 
     #[test]
     #[ignore = "needs an optimised build: cargo xtask test model"]

@@ -43,7 +43,7 @@ impl<'a> Prerequisites<'a> {
         let is_wanted = |need| suites.iter().any(|suite| suite.wants(need, options));
         let provider = Provider::or_default(options.provider);
         let usual = match provider {
-            // The short form leaves the CPUs to the demo, which has its own cluster.
+            // The short form has too few tests to repay the start of a second cluster.
             Provider::Local if options.tests.is_empty() && !options.is_short() => LOCAL_CLUSTERS,
             Provider::Local | Provider::Kind => 1,
         };

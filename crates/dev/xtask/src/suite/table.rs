@@ -1,7 +1,5 @@
 //! Defines the test suites: their scope, prerequisites, and short and long forms.
 
-use std::time::Duration;
-
 use super::definition::{Form, Need, Suite};
 use crate::release::Release;
 
@@ -30,6 +28,15 @@ pub(super) const SUITES: [Suite; 27] = [
         filters: &["::exhaustive::", "::walk::", "in_any_order_of_events"],
         quick: true,
         long: Form::whole(60),
+        // `cargo test` still samples the searches that start in the middle of an operation.
+        short: Some(Form {
+            arguments: &[
+                "--skip=_is_safe_after_",
+                "--skip=_is_safe_before_",
+                "--skip=_is_safe_while_",
+            ],
+            ..Form::whole(60)
+        }),
         is_randomised: true,
         ..PLAIN
     },
@@ -376,10 +383,15 @@ pub(super) const SUITES: [Suite; 27] = [
             ..Form::whole(7200)
         },
         short: Some(Form {
-            needs: &[Need::Kind],
-            // The demo's test runs `failover`, `tour` and `replace` on its own cluster.
-            arguments: &["lifecycle::", "tour::every_block", "demo::kind"],
-            time: Duration::from_mins(12),
+            // kind inside a private Docker daemon would take longer than all of these together.
+            arguments: &[
+                "lifecycle::",
+                "failover::",
+                "replace::",
+                "tour::",
+                "demo::demo_runs_on_the_local_provider",
+            ],
+            ..Form::whole(720)
         }),
         is_optimised: true,
         shows_output: true,
