@@ -29,9 +29,11 @@ jobs:
       # These tools are preinstalled on the runner. Log their versions for bug reports.
       - name: Print tool versions
         run: kind version && docker version && kubectl version --client && helm version
-      # `e2e::demo` creates a second cluster, also from `kindest/node`.
       - name: Test on a three-node kind cluster
         run: cargo xtask test --short chart kube e2e --provider kind
+      # This creates a second cluster, also from `kindest/node`.
+      - name: Test the demo on kind
+        run: cargo xtask test e2e --provider kind -- demo::kind
   # No cache, because a new user has none.
   demo:
     runs-on: ubuntu-24.04
