@@ -116,6 +116,11 @@ fn change_property(release: &mut Release) -> anyhow::Result<()> {
     release.roll()?;
     let log = kubectl(&["logs", "kafka-0", "-n", release.quorum.namespace()])?;
     ensure!(log.contains("log.retention.hours = 72"));
+    until("crash detection reaches every listener", || {
+        let status = release.plugin("status")?;
+        ensure!(!status.contains("cannot watch"), "{status}");
+        Ok(Some(()))
+    })?;
     // The controller itself would wait for five minutes.
     until("the preferred leaders are back", || {
         let topic: Value = serde_json::from_str(&release.plugin("topics get load -o json")?)?;
