@@ -51,6 +51,15 @@ impl LogEnds {
         (epochs(image, partition, broker) == Some(*asked_at)).then_some(*end)
     }
 
+    /// Adds the responses of `other`, and forgets those that may have changed.
+    pub fn merge(&mut self, image: &Image, other: Self) {
+        self.0.extend(other.0);
+        self.0.retain(|(question, broker), (asked_at, _)| {
+            let partition = image.partition(question.key.0, question.key.1);
+            partition.and_then(|it| epochs(image, it, *broker)) == Some(*asked_at)
+        });
+    }
+
     /// Forgets the partitions that `is_wanted` rejects.
     pub(super) fn retain(&mut self, is_wanted: impl Fn(&PartitionKey) -> bool) {
         self.0.retain(|(question, _), _| is_wanted(&question.key));

@@ -1,6 +1,6 @@
 //! Decides how long a client's request asks the brokers for their logs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use dmq_metadata::{BrokerId, Image, PartitionKey};
@@ -10,9 +10,25 @@ use super::{BACKOFF, Found, LogEnds, Questions, SHORT_WAIT};
 /// The brokers that one request gives up on.
 #[derive(Debug, Default)]
 pub struct SilentBrokers {
-    /// These get another attempt, because a connection can be lost once.
-    suspected: BTreeSet<BrokerId>,
+    /// The age of the request at the end of the previous round.
+    age: Duration,
+    /// The brokers that have been asked since they last reported a log.
+    awaited: BTreeMap<BrokerId, Awaited>,
     silent: BTreeSet<BrokerId>,
+}
+
+#[derive(Debug)]
+struct Awaited {
+    since: Duration,
+    attempt: Attempt,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Attempt {
+    NoResponse,
+    /// The broker gets another attempt, because a connection can be lost once.
+    Responded,
+    Last,
 }
 
 impl SilentBrokers {
@@ -25,17 +41,25 @@ impl SilentBrokers {
 
     /// Notes the outcome of a round that ended when the request was `age` old.
     pub fn record(&mut self, asked: &BTreeSet<BrokerId>, found: &Found, age: Duration) {
-        for (broker, ..) in &found.ends {
-            self.suspected.remove(broker);
-        }
-        if age + BACKOFF < SHORT_WAIT {
-            return;
-        }
-        for &broker in asked.difference(&found.busy) {
-            if !self.suspected.insert(broker) {
+        for &broker in asked {
+            let awaited = self.awaited.entry(broker).or_insert(Awaited {
+                since: self.age,
+                attempt: Attempt::NoResponse,
+            });
+            if found.busy.contains(&broker) {
+                if awaited.attempt == Attempt::NoResponse {
+                    awaited.attempt = Attempt::Responded;
+                }
+            } else if found.failed.contains(&broker) && awaited.attempt == Attempt::Responded {
+                (awaited.since, awaited.attempt) = (age, Attempt::Last);
+            } else if age + BACKOFF >= awaited.since + SHORT_WAIT {
                 self.silent.insert(broker);
             }
         }
+        for (broker, ..) in &found.ends {
+            self.awaited.remove(broker);
+        }
+        self.age = age;
     }
 }
 
@@ -48,27 +72,40 @@ mod tests {
 
     const BROKER: BrokerId = BrokerId(1);
 
-    /// Runs a round each second, in which the broker is busy (`b`), reports a log (`r`) or does
-    /// neither. Returns whether it is given up on.
+    /// Runs a round each second, in which the broker is busy (`b`), reports a log (`r`), fails (`f`),
+    /// does nothing (`-`) or is not asked (a space). Returns whether it is given up on.
     fn is_silent(rounds: &str) -> bool {
         let mut brokers = SilentBrokers::default();
-        for (round, second) in rounds.chars().zip(0..) {
+        for (round, second) in rounds.chars().zip(1..) {
+            let when = |kinds: &str| kinds.contains(round).then_some(BROKER);
             let mut found = Found::default();
-            found.busy.extend((round != '-').then_some(BROKER));
+            found.busy.extend(when("br"));
+            found.failed.extend(when("f"));
             let question = (TopicId::default(), PartitionId(0)).into();
-            let end = (BROKER, question, LogEnd::new(None, 0));
-            found.ends.extend((round == 'r').then_some(end));
-            brokers.record(&[BROKER].into(), &found, Duration::from_secs(second));
+            let end = when("r").map(|broker| (broker, question, LogEnd::new(None, 0)));
+            found.ends.extend(end);
+            let asked = when("brf-").into_iter().collect();
+            brokers.record(&asked, &found, Duration::from_secs(second));
         }
         brokers.silent.contains(&BROKER)
     }
 
     #[test]
-    fn broker_is_given_up_on_only_after_two_late_rounds_without_a_log_between() {
-        for rounds in ["------", "bbbbbbbbbb", "bbbbbb-bbb", "bbbbb-r-r-"] {
+    fn broker_has_five_seconds_to_respond_to_each_question() {
+        for rounds in ["----", "ffff", "rrrrr---", "r     ----", "bbbbbbbbbb"] {
             assert!(!is_silent(rounds), "{rounds}");
         }
-        for rounds in ["-------", "rrrrr--", "bbbbb-b-"] {
+        for rounds in ["-----", "----f", "-f---", "r     -----", "bbbbb-"] {
+            assert!(is_silent(rounds), "{rounds}");
+        }
+    }
+
+    #[test]
+    fn broker_that_has_responded_may_lose_its_connection_once() {
+        for rounds in ["bbbbbf----", "bbbbbf--bbbb", "bbbbbf-rbbbbbf-"] {
+            assert!(!is_silent(rounds), "{rounds}");
+        }
+        for rounds in ["bbbbbf-----", "bfbbbbf"] {
             assert!(is_silent(rounds), "{rounds}");
         }
     }

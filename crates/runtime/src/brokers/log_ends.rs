@@ -56,14 +56,34 @@ struct Requests {
     _task: JoinSet<()>,
 }
 
+impl Requests {
+    /// Whether a response to this question is still true.
+    fn holds(&self, image: &Image, question: &Question) -> bool {
+        let asked_at = self.lasting.get(question).copied();
+        asked_at.is_some() && asked_at == offline_epoch(image, question)
+    }
+
+    fn is_current(&self, image: &Image, broker: BrokerId) -> bool {
+        let online = image.broker(broker).filter(|it| !it.fenced);
+        online.is_some_and(|it| it.epoch == self.broker_epoch)
+            && self.lasting.keys().any(|it| self.holds(image, it))
+    }
+}
+
 #[derive(Default)]
 struct Progress {
     /// What no round has collected yet.
     ends: Vec<(Question, LogEnd)>,
     denied: BTreeSet<TopicId>,
     stage: Stage,
-    /// The uptime by which the next response is due.
+    /// The uptime by which the next response is due, once there has been one.
     expected_by: Duration,
+}
+
+impl Progress {
+    fn is_responding(&self) -> bool {
+        self.stage == Stage::Slow && uptime() < self.expected_by
+    }
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -117,7 +137,8 @@ impl LogEndClient {
         wait: Duration,
         in_flight: &mut InFlight,
     ) -> Found {
-        let mut earlier = mem::take(&mut in_flight.0);
+        let earlier = &mut in_flight.0;
+        earlier.retain(|broker, requests| requests.is_current(image, *broker));
         let asked = questions.into_iter().filter_map(|(id, questions)| {
             let broker = image.broker(id)?;
             Some(self.ask_broker(image, broker, questions, wait, earlier.remove(&id)))
@@ -133,9 +154,24 @@ impl LogEndClient {
         all
     }
 
-    /// Returns what earlier requests have left, and leaves `next` in its place.
-    pub(crate) fn swap_requested(&self, next: (LogEnds, InFlight)) -> (LogEnds, InFlight) {
-        mem::replace(&mut lock(&self.requested), next)
+    /// Takes what earlier requests have left. A broker that has stopped responding must get a new
+    /// connection before it counts as silent, so its task is cancelled.
+    pub(crate) fn take_requested(&self) -> (LogEnds, InFlight) {
+        let (ends, mut in_flight) = mem::take(&mut *lock(&self.requested));
+        in_flight.0.retain(|_, requests| {
+            let progress = requests.progress.borrow();
+            progress.stage == Stage::Done || progress.is_responding()
+        });
+        (ends, in_flight)
+    }
+
+    /// Leaves a request's work for a retry, beside that of concurrent requests.
+    pub(crate) fn leave_requested(&self, image: &Image, ends: LogEnds, in_flight: InFlight) {
+        let (all_ends, all_in_flight) = &mut *lock(&self.requested);
+        all_ends.merge(image, ends);
+        for (broker, requests) in in_flight.0 {
+            all_in_flight.0.entry(broker).or_insert(requests);
+        }
     }
 
     /// Drops the errors of the brokers that are no longer asked.
@@ -175,18 +211,8 @@ impl LogEndClient {
         wait: Duration,
         earlier: Option<Requests>,
     ) -> (Found, Option<(BrokerId, Requests)>) {
-        let lasting = lasting(image, &questions);
-        let is_current = |requests: &Requests, question: &Question| {
-            let asked_at = requests.lasting.get(question);
-            asked_at.is_some() && asked_at == lasting.get(question)
-        };
-        let earlier = earlier.filter(|requests| {
-            requests.broker_epoch == broker.epoch
-                && lasting.keys().any(|it| is_current(requests, it))
-        });
         let is_new = earlier.is_none();
-        let requests =
-            earlier.unwrap_or_else(|| self.start(image, broker, questions, lasting.clone()));
+        let requests = earlier.unwrap_or_else(|| self.start(image, broker, questions));
         let mut updates = requests.progress.subscribe();
         let settled = updates.wait_for(|progress| progress.stage != Stage::Asking);
         let is_late = timeout(wait, settled).await.is_err();
@@ -201,11 +227,10 @@ impl LogEndClient {
             }
             stage = progress.stage;
             let ends = mem::take(&mut progress.ends).into_iter();
-            let ends = ends.filter(|(question, _)| is_new || is_current(&requests, question));
+            let ends = ends.filter(|(question, _)| is_new || requests.holds(image, question));
             found.ends = ends.map(|(it, end)| (broker.id, it, end)).collect();
             found.denied.clone_from(&progress.denied);
-            let is_responding = stage == Stage::Slow && uptime() < progress.expected_by;
-            if is_responding || !found.ends.is_empty() {
+            if progress.is_responding() || !found.ends.is_empty() {
                 found.busy.insert(broker.id);
             }
         });
@@ -223,12 +248,10 @@ impl LogEndClient {
         image: &Image,
         broker: &Arc<Broker>,
         questions: Vec<Question>,
-        lasting: BTreeMap<Question, LeaderEpoch>,
     ) -> Requests {
-        let progress = watch::Sender::new(Progress {
-            expected_by: uptime() + SHORT_WAIT,
-            ..Progress::default()
-        });
+        let with_epoch = |it: &Question| Some((*it, offline_epoch(image, it)?));
+        let lasting = questions.iter().filter_map(with_epoch).collect();
+        let progress = watch::Sender::new(Progress::default());
         let mut task = JoinSet::new();
         task.spawn({
             let client = Arc::clone(self);
@@ -264,12 +287,17 @@ impl LogEndClient {
             progress.send_modify(|progress| progress.stage = Stage::Slow);
         };
         let publish = |inquiry: &mut Inquiry| {
-            let until = uptime() + inquiry.backoff() + SHORT_WAIT;
+            let backoff = inquiry.backoff();
+            let until = uptime() + backoff + SHORT_WAIT;
             progress.send_modify(|progress| {
                 progress.ends.append(&mut inquiry.ends);
                 progress.expected_by = until;
+                if !backoff.is_zero() {
+                    // A throttled request may time out, and back off again on a new connection.
+                    progress.expected_by += TIMEOUT_MAX + backoff;
+                }
             });
-            if inquiry.backoff() >= SHORT_WAIT {
+            if backoff >= SHORT_WAIT {
                 lock(&self.reserved_until).insert(broker.id, until);
                 report_slow(ClientError::Throttled.to_string());
             }
@@ -296,12 +324,9 @@ impl LogEndClient {
     }
 }
 
-fn lasting(image: &Image, questions: &[Question]) -> BTreeMap<Question, LeaderEpoch> {
-    let with_epoch = |question: &Question| {
-        let partition = image.partition(question.key.0, question.key.1)?;
-        (partition.leader.is_none()).then_some((*question, partition.leader_epoch))
-    };
-    questions.iter().filter_map(with_epoch).collect()
+fn offline_epoch(image: &Image, question: &Question) -> Option<LeaderEpoch> {
+    let partition = image.partition(question.key.0, question.key.1)?;
+    partition.leader.is_none().then_some(partition.leader_epoch)
 }
 
 fn denial(image: &Image, denied: &BTreeSet<TopicId>) -> Option<String> {

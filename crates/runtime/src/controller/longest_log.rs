@@ -34,7 +34,7 @@ pub(super) async fn run(handle: Handle, brokers: BrokerClient, activity: Arc<Act
         let view = handle.view();
         if let Some(client) = client.filter(|_| view.image.counts().offline_partitions == 0) {
             // No retry is left to continue.
-            client.swap_requested(Default::default());
+            drop(client.take_requested());
         }
         let interval = elections.interval(&view.image);
         drop(view);
@@ -182,7 +182,7 @@ pub async fn compare_logs(
     let Some(client) = &brokers.log_ends else {
         return Ok(Comparison::default());
     };
-    let (mut ends, mut in_flight) = client.swap_requested(Default::default());
+    let (mut ends, mut in_flight) = client.take_requested();
     let (started, mut silent) = (Instant::now(), SilentBrokers::default());
     let mut questions = silent.questions(image, &ends, keys);
     while !questions.is_empty() && started.elapsed() < COMPARISON_MAX {
@@ -198,7 +198,7 @@ pub async fn compare_logs(
             sleep(BACKOFF).await;
         }
     }
-    client.swap_requested((ends.clone(), in_flight));
+    client.leave_requested(image, ends.clone(), in_flight);
     let unfinished = questions.values().flatten().map(|it| it.key).collect();
     Ok(Comparison { ends, unfinished })
 }

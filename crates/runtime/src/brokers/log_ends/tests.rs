@@ -31,7 +31,10 @@ impl Rounds {
 
     /// Runs a round that waits for nothing.
     async fn run(&mut self) -> Found {
-        let questions = [(BROKER, vec![key(0).into()])].into();
+        self.ask([(BROKER, vec![key(0).into()])].into()).await
+    }
+
+    async fn ask(&mut self, questions: Questions) -> Found {
         let image = &self.cluster.image;
         (self.client)
             .ask(image, questions, Duration::ZERO, &mut self.in_flight)
@@ -97,4 +100,38 @@ async fn denial_is_a_response_but_a_closed_connection_is_a_failure() {
     drop(accept(&rounds.socket).await);
     rounds.finish_requests().await;
     assert_eq!(rounds.run().await.failed, [BROKER].into());
+}
+
+#[tokio::test]
+async fn broker_is_not_busy_before_its_first_response() {
+    let mut rounds = Rounds::new().await;
+    assert_eq!(rounds.run().await.busy, [].into());
+}
+
+#[tokio::test]
+async fn rounds_for_other_brokers_and_partitions_lose_no_response() {
+    let mut rounds = Rounds::new().await;
+    rounds.respond_late(&listed(0, 0)).await;
+    rounds.ask(Questions::new()).await;
+    let found = rounds.ask([(BROKER, vec![key(1).into()])].into()).await;
+    let reported: Vec<_> = found.ends.iter().map(|(_, it, _)| it.key).collect();
+    assert_eq!(reported, [key(0)]);
+}
+
+#[tokio::test]
+async fn retry_inherits_a_response_but_not_a_hung_connection() {
+    for has_responded in [true, false] {
+        let mut rounds = Rounds::new().await;
+        if has_responded {
+            rounds.respond_late(&listed(0, 0)).await;
+        } else {
+            rounds.run().await;
+        }
+        let (client, image) = (&rounds.client, &rounds.cluster.image);
+        client.leave_requested(image, LogEnds::default(), rounds.in_flight);
+        // A concurrent request ends later.
+        client.leave_requested(image, LogEnds::default(), InFlight::default());
+        let (_, inherited) = client.take_requested();
+        assert_eq!(inherited.0.contains_key(&BROKER), has_responded);
+    }
 }
