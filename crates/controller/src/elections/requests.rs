@@ -1,6 +1,7 @@
 //! Decides how long a client's request asks the brokers for their logs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use dmq_metadata::{BrokerId, Image, PartitionKey};
@@ -10,8 +11,6 @@ use super::{BACKOFF, Found, LogEnds, Questions, SHORT_WAIT};
 /// The brokers that one request gives up on.
 #[derive(Debug, Default)]
 pub struct SilentBrokers {
-    /// The age of the request at the end of the previous round.
-    age: Duration,
     /// The brokers that have been asked since they last reported a log.
     awaited: BTreeMap<BrokerId, Awaited>,
     silent: BTreeSet<BrokerId>,
@@ -39,11 +38,12 @@ impl SilentBrokers {
         questions
     }
 
-    /// Notes the outcome of a round that ended when the request was `age` old.
-    pub fn record(&mut self, asked: &BTreeSet<BrokerId>, found: &Found, age: Duration) {
+    /// Notes the outcome of a round. Rounds must be short, so that a broker that fails at once gets
+    /// several attempts while another is slow.
+    pub fn record(&mut self, asked: &BTreeSet<BrokerId>, found: &Found, round: Range<Duration>) {
         for &broker in asked {
             let awaited = self.awaited.entry(broker).or_insert(Awaited {
-                since: self.age,
+                since: round.start,
                 attempt: Attempt::NoResponse,
             });
             if found.busy.contains(&broker) {
@@ -51,15 +51,14 @@ impl SilentBrokers {
                     awaited.attempt = Attempt::Responded;
                 }
             } else if found.failed.contains(&broker) && awaited.attempt == Attempt::Responded {
-                (awaited.since, awaited.attempt) = (age, Attempt::Last);
-            } else if age + BACKOFF >= awaited.since + SHORT_WAIT {
+                (awaited.since, awaited.attempt) = (round.end + BACKOFF, Attempt::Last);
+            } else if round.end >= awaited.since + SHORT_WAIT {
                 self.silent.insert(broker);
             }
         }
         for (broker, ..) in &found.ends {
             self.awaited.remove(broker);
         }
-        self.age = age;
     }
 }
 
@@ -76,7 +75,7 @@ mod tests {
     /// does nothing (`-`) or is not asked (a space). Returns whether it is given up on.
     fn is_silent(rounds: &str) -> bool {
         let mut brokers = SilentBrokers::default();
-        for (round, second) in rounds.chars().zip(1..) {
+        for (round, second) in rounds.chars().zip(0..) {
             let when = |kinds: &str| kinds.contains(round).then_some(BROKER);
             let mut found = Found::default();
             found.busy.extend(when("br"));
@@ -85,7 +84,8 @@ mod tests {
             let end = when("r").map(|broker| (broker, question, LogEnd::new(None, 0)));
             found.ends.extend(end);
             let asked = when("brf-").into_iter().collect();
-            brokers.record(&asked, &found, Duration::from_secs(second));
+            let start = Duration::from_secs(second);
+            brokers.record(&asked, &found, start..start + Duration::from_secs(1));
         }
         brokers.silent.contains(&BROKER)
     }
@@ -102,10 +102,10 @@ mod tests {
 
     #[test]
     fn broker_that_has_responded_may_lose_its_connection_once() {
-        for rounds in ["bbbbbf----", "bbbbbf--bbbb", "bbbbbf-rbbbbbf-"] {
+        for rounds in ["bbbbbf-----", "bbbbbf--bbbb", "bbbbbf-rbbbbbf-"] {
             assert!(!is_silent(rounds), "{rounds}");
         }
-        for rounds in ["bbbbbf-----", "bfbbbbf"] {
+        for rounds in ["bbbbbf------", "bfbbbbbf"] {
             assert!(is_silent(rounds), "{rounds}");
         }
     }

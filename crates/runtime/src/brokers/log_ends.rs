@@ -211,11 +211,13 @@ impl LogEndClient {
         wait: Duration,
         earlier: Option<Requests>,
     ) -> (Found, Option<(BrokerId, Requests)>) {
+        // A task for other partitions might never finish.
+        let earlier = earlier.filter(|it| questions.iter().any(|asked| it.holds(image, asked)));
         let is_new = earlier.is_none();
         let requests = earlier.unwrap_or_else(|| self.start(image, broker, questions));
         let mut updates = requests.progress.subscribe();
         let settled = updates.wait_for(|progress| progress.stage != Stage::Asking);
-        let is_late = timeout(wait, settled).await.is_err();
+        let is_late = timeout(wait, settled).await.is_err() && wait >= SHORT_WAIT;
         if is_late && self.error(broker).is_none() {
             self.record(broker, Some(TIMED_OUT.to_owned()));
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use dmq_controller::elections::{
-    BACKOFF, Elections, LogEnds, RoundPlan, SHORT_WAIT, SilentBrokers, record_gaps,
+    BACKOFF, Elections, LogEnds, RoundPlan, SilentBrokers, record_gaps,
 };
 use dmq_metadata::longest_log::LogChoice;
 use dmq_metadata::{
@@ -165,9 +165,8 @@ impl Comparison {
     }
 }
 
-/// Asks the online replicas of offline partitions where their logs end, and gives up on a broker
-/// that is silent for [`SHORT_WAIT`]. Only the controller may be able to reach the brokers, so other
-/// nodes fail.
+/// Asks the online replicas of offline partitions where their logs end, and gives up on
+/// [`SilentBrokers`]. Only the controller may be able to reach the brokers, so other nodes fail.
 pub async fn compare_logs(
     handle: &Handle,
     brokers: &BrokerClient,
@@ -187,9 +186,9 @@ pub async fn compare_logs(
     let mut questions = silent.questions(image, &ends, keys);
     while !questions.is_empty() && started.elapsed() < COMPARISON_MAX {
         let asked = questions.keys().copied().collect();
-        let left = SHORT_WAIT.saturating_sub(started.elapsed());
-        let found = client.ask(image, questions, left, &mut in_flight).await;
-        silent.record(&asked, &found, started.elapsed());
+        let asked_at = started.elapsed();
+        let found = client.ask(image, questions, BACKOFF, &mut in_flight).await;
+        silent.record(&asked, &found, asked_at..started.elapsed());
         for (broker, question, end) in found.ends {
             ends.record(image, broker, question, end);
         }

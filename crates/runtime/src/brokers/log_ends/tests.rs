@@ -109,13 +109,20 @@ async fn broker_is_not_busy_before_its_first_response() {
 }
 
 #[tokio::test]
-async fn rounds_for_other_brokers_and_partitions_lose_no_response() {
+async fn round_for_other_brokers_loses_no_response() {
     let mut rounds = Rounds::new().await;
     rounds.respond_late(&listed(0, 0)).await;
     rounds.ask(Questions::new()).await;
-    let found = rounds.ask([(BROKER, vec![key(1).into()])].into()).await;
-    let reported: Vec<_> = found.ends.iter().map(|(_, it, _)| it.key).collect();
-    assert_eq!(reported, [key(0)]);
+    assert_eq!(rounds.run().await.ends.len(), 1);
+}
+
+#[tokio::test]
+async fn unanswered_question_does_not_delay_one_about_another_partition() {
+    let mut rounds = Rounds::new().await;
+    rounds.run().await;
+    rounds.ask([(BROKER, vec![key(1).into()])].into()).await;
+    let asked = &rounds.in_flight.0[&BROKER].lasting;
+    assert!(asked.keys().map(|it| it.key).eq([key(1)]));
 }
 
 #[tokio::test]
