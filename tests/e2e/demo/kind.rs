@@ -17,7 +17,7 @@ use super::{Demo, XTASK};
 const NODE_IMAGE: &str = "localhost/dmq-kind-node:test";
 const ABSENT_IMAGE: &str = "localhost:1/absent";
 
-/// The tests of the short form that pass on one Kubernetes node.
+/// Short tests that pass on one Kubernetes node.
 const TESTS: [&str; 3] = ["failover::", "tour::kubernetes", "replace::"];
 
 /// Stands in for Cargo inside Docker, where compiling would take a quarter of an hour. It returns

@@ -159,6 +159,23 @@ pub(super) struct Suite {
     pub(super) longest: &'static [&'static str],
 }
 
+/// Defaults for a CPU-bound suite with no prerequisites and no output.
+pub(super) const PLAIN: Suite = Suite {
+    name: "",
+    about: "",
+    needs: &[],
+    filters: &[],
+    quick: false,
+    long: Form::whole(0),
+    short: None,
+    is_randomised: false,
+    is_optimised: false,
+    is_simulator: false,
+    shows_output: false,
+    threads: None,
+    longest: &[],
+};
+
 impl Suite {
     pub(super) fn lane(&self) -> Lane {
         if self.needs.is_empty() {

@@ -1,24 +1,7 @@
 //! Defines the test suites: their scope, prerequisites, and short and long forms.
 
-use super::definition::{Form, Need, Suite};
+use super::definition::{Form, Need, PLAIN, Suite};
 use crate::release::Release;
-
-/// Defaults for a CPU-bound suite with no prerequisites and no output.
-const PLAIN: Suite = Suite {
-    name: "",
-    about: "",
-    needs: &[],
-    filters: &[],
-    quick: false,
-    long: Form::whole(0),
-    short: None,
-    is_randomised: false,
-    is_optimised: false,
-    is_simulator: false,
-    shows_output: false,
-    threads: None,
-    longest: &[],
-};
 
 /// Within each lane, suites start in this order.
 pub(super) const SUITES: [Suite; 27] = [
@@ -383,14 +366,7 @@ pub(super) const SUITES: [Suite; 27] = [
             ..Form::whole(7200)
         },
         short: Some(Form {
-            // kind inside a private Docker daemon would take longer than all of these together.
-            arguments: &[
-                "lifecycle::",
-                "failover::",
-                "replace::",
-                "tour::",
-                "demo::demo_runs_on_the_local_provider",
-            ],
+            arguments: &["lifecycle::", "replace::", "tour::"],
             ..Form::whole(720)
         }),
         is_optimised: true,
