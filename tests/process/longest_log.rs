@@ -1,11 +1,15 @@
 //! Unclean elections on real nodes, with fake brokers that report log ends. The `kafka` suite
 //! compares real logs.
 
+use std::time::Duration;
+
 use anyhow::ensure;
 use dmq_harness::kafka::{FakeBroker, FakeReplicas};
-use dmq_harness::local::{Quorum, QuorumOptions, Rest, wait_until};
+use dmq_harness::local::{Quorum, QuorumOptions, Rest, free_port, wait_until};
 use dmq_harness::terminal::Shell;
 use serde_json::json;
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
 
 const LISTENER: &str = "kafka.brokers.listener";
 const SASL_PLAINTEXT: i16 = 2;
@@ -19,7 +23,7 @@ async fn after_power_cut(options: QuorumOptions) -> anyhow::Result<(Quorum, Vec<
 /// `change` alters what the brokers register, so that the connection has never worked with them.
 async fn after_power_cut_with(
     options: QuorumOptions,
-    change: fn(&mut [FakeReplicas]),
+    change: impl FnOnce(&mut [FakeReplicas]),
 ) -> anyhow::Result<(Quorum, Vec<FakeReplicas>)> {
     let mut quorum = Quorum::start(&options.with_kafka().with_long_sessions()).await?;
     let controller = quorum.controller().await?;
@@ -162,6 +166,37 @@ async fn stale_address_does_not_lend_a_broker_the_log_of_another() -> anyhow::Re
     let unclean = json!({"type": "UNCLEAN"});
     let elected = rest.post("/topics/t/partitions/0/leader", &unclean).await?;
     ensure!(elected.success()?.json["leaderId"] == 0);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the server binary: cargo xtask test process"]
+async fn request_retries_a_refusing_broker_while_another_hangs() -> anyhow::Result<()> {
+    let (hung, late) = (TcpListener::bind("127.0.0.1:0").await?, free_port()?);
+    let (hung_port, mut longest) = (hung.local_addr()?.port(), 0);
+    let change = |brokers: &mut [FakeReplicas]| {
+        longest = std::mem::replace(&mut brokers[0].port, late);
+        brokers[2].port = hung_port;
+    };
+    let (mut quorum, brokers) = after_power_cut_with(one_node(), change).await?;
+    brokers[0].unfence(quorum.kafka_port(1)?).await?;
+    let rest = quorum.node(1)?.rest()?;
+    // The request's first attempt is refused.
+    let proxy = async {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        let listener = TcpListener::bind(("127.0.0.1", late)).await?;
+        loop {
+            let (mut node, _) = listener.accept().await?;
+            let mut broker = TcpStream::connect(("127.0.0.1", longest)).await?;
+            tokio::spawn(async move { copy_bidirectional(&mut node, &mut broker).await });
+        }
+    };
+    let unclean = json!({"type": "UNCLEAN"});
+    let elected = tokio::select! {
+        elected = rest.post("/topics/t/partitions/0/leader", &unclean) => elected?,
+        failed = proxy => return failed,
+    };
+    assert_eq!(elected.success()?.json["leaderId"], 0);
     Ok(())
 }
 
