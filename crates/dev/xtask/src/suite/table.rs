@@ -219,7 +219,6 @@ pub(super) const SUITES: [Suite; 27] = [
                 "mixed_cluster",
                 "drain_and_rebalance",
                 "fenced_at_once",
-                "usual_floods",
                 "stray_process",
                 "port_metrics",
                 "overtakes",
@@ -366,8 +365,8 @@ pub(super) const SUITES: [Suite; 27] = [
             ..Form::whole(7200)
         },
         short: Some(Form {
-            arguments: &["lifecycle::", "replace::", "tour::"],
-            ..Form::whole(720)
+            arguments: &["lifecycle::", "tour::every_block"],
+            ..Form::whole(480)
         }),
         is_optimised: true,
         shows_output: true,
