@@ -217,6 +217,7 @@ impl LogEndClient {
         let requests = earlier.unwrap_or_else(|| self.start(image, broker, questions));
         let mut updates = requests.progress.subscribe();
         let settled = updates.wait_for(|progress| progress.stage != Stage::Asking);
+        // A healthy broker can outlast the short rounds of a client's request.
         let is_late = timeout(wait, settled).await.is_err() && wait >= SHORT_WAIT;
         if is_late && self.error(broker).is_none() {
             self.record(broker, Some(TIMED_OUT.to_owned()));
