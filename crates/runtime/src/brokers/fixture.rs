@@ -48,6 +48,11 @@ pub(super) fn fetched(error: u8) -> Vec<u8> {
     [&[0, 0, 0, 1][..], &[0; 11], topic, &[0, error], &[0; 33]].concat()
 }
 
+/// Returns a response to `Fetch` that a quota has emptied.
+pub(super) fn throttled() -> Vec<u8> {
+    [&[0, 0, 0, 1][..], &[0; 11], &[1, 0]].concat()
+}
+
 /// Accepts a connection as a broker that confirms its identity.
 pub(super) async fn accept(listener: &TcpListener) -> TcpStream {
     let (mut stream, _) = listener.accept().await.unwrap();

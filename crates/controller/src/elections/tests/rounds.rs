@@ -7,7 +7,7 @@ use dmq_metadata::fixtures::set;
 use dmq_raft::Role;
 
 use super::{CONNECTION, Scene, TIMEOUT, UNCLEAN, compare, end};
-use crate::elections::{Elections, Found, RoundPlan};
+use crate::elections::{Elections, Found, LogEnds, RoundPlan};
 use crate::fixtures::Node;
 use crate::heartbeats::Heartbeats;
 
@@ -92,4 +92,23 @@ fn comparison_is_enabled_during_a_hold_but_not_disabled() {
     node.cluster.expect(compare(false));
     round(&mut Elections::default(), &mut node, 0);
     assert!(node.cluster.image.compares_logs());
+}
+
+#[test]
+fn merge_keeps_the_responses_of_both_requests_while_they_hold() {
+    let mut scene = Scene::new();
+    scene.crash(&[1, 2, 3]);
+    let before = scene.cluster.image.clone();
+    let key = scene.cluster.partition("t", 0).key();
+    let request = |ids: &[u32]| {
+        let mut ends = LogEnds::default();
+        for &id in ids {
+            ends.record(&before, BrokerId(id), key.into(), end(0, 5));
+        }
+        ends
+    };
+    scene.cluster.fence(3);
+    let mut ends = request(&[1, 3]);
+    ends.merge(&scene.cluster.image, request(&[2]));
+    assert!(ends.missing(&before, &[key]).keys().eq([&BrokerId(3)]));
 }

@@ -4,7 +4,7 @@ use tokio::net::TcpListener;
 
 use super::*;
 use crate::brokers::fixture::{
-    Cluster, TOPIC_AUTHORIZATION_FAILED, accept, config, key, listed, listen, respond,
+    Cluster, TOPIC_AUTHORIZATION_FAILED, accept, config, key, listed, listen, respond, throttled,
 };
 
 const BROKER: BrokerId = BrokerId(5);
@@ -106,6 +106,21 @@ async fn denial_is_a_response_but_a_closed_connection_is_a_failure() {
 async fn broker_is_not_busy_before_its_first_response() {
     let mut rounds = Rounds::new().await;
     assert_eq!(rounds.run().await.busy, [].into());
+}
+
+#[tokio::test]
+async fn throttled_broker_stays_busy_while_its_next_request_may_time_out() {
+    let mut rounds = Rounds::new().await;
+    rounds.run().await;
+    let mut stream = accept(&rounds.socket).await;
+    respond(&mut stream, &listed(9, 0)).await;
+    let throttled_at = uptime();
+    respond(&mut stream, &throttled()).await;
+    // The retry shows that the client has handled the response.
+    stream.peek(&mut [0]).await.unwrap();
+    let expected_by = rounds.in_flight.0[&BROKER].progress.borrow().expected_by;
+    assert!(expected_by > throttled_at + TIMEOUT_MAX);
+    assert_eq!(rounds.run().await.busy, [BROKER].into());
 }
 
 #[tokio::test]
