@@ -89,8 +89,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            Offline partitions wait for broker {{ $labels.broker }}. Bring it back, or give up the
-            records that only it has with dmqctl partitions elect --unclean --all.
+            Offline partitions wait for broker {{ $labels.broker }}. Bring it back, or stop it and give
+            up the records that only it has with dmqctl partitions elect --unclean --all.
           runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqreplicaawaited
       - alert: DmqUnderMinIsr
         expr: |

@@ -221,8 +221,8 @@ tests:
           - exp_labels: {job: dmq-metadata, broker: "2", severity: critical}
             exp_annotations:
               summary: >-
-                Offline partitions wait for broker 2. Bring it back, or give up the records that
-                only it has with dmqctl partitions elect --unclean --all.
+                Offline partitions wait for broker 2. Bring it back, or stop it and give up the
+                records that only it has with dmqctl partitions elect --unclean --all.
               runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqreplicaawaited
   - name: quarantine fires at once and through probation, and a sick broker unless it is only slow
     interval: 1m

@@ -163,6 +163,7 @@ async fn stale_address_does_not_lend_a_broker_the_log_of_another() -> anyhow::Re
     let rest = quorum.node(1)?.rest()?;
     expect(&rest, "/broker-health", "reaches another broker").await?;
     expect(&rest, "/broker-health", "wait for broker 2: 3").await?;
+    expect(&rest, "/broker-health", "after you stop those brokers").await?;
     let unclean = json!({"type": "UNCLEAN"});
     let elected = rest.post("/topics/t/partitions/0/leader", &unclean).await?;
     ensure!(elected.success()?.json["leaderId"] == 0);

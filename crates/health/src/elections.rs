@@ -232,16 +232,19 @@ fn waiting(seen: &HealthObservations<'_>) -> Option<BrokerProblem> {
     let waiting = Waiting::of(seen.image, unanswered);
     let brokers: BTreeSet<BrokerId> = waiting.brokers.into_keys().collect();
     let starting = &seen.status.starting_brokers;
-    let remedy = if brokers.iter().all(|id| starting.contains(id)) {
-        "let the absent replicas finish starting"
+    let (remedy, condition) = if brokers.iter().all(|id| starting.contains(id)) {
+        ("let the absent replicas finish starting", "")
     } else if !brokers.is_disjoint(unanswered) {
-        "repair or restart the brokers that do not report their log ends"
+        // While such a broker is online, the command may elect it.
+        let remedy = "repair or restart the brokers that do not report their log ends";
+        (remedy, " after you stop those brokers")
     } else {
-        "bring the absent replicas back"
+        ("bring the absent replicas back", "")
     };
     let count = waiting.partitions;
     let summary = format!("partitions that wait for {}: {count}", named(&brokers));
-    let advice = format!("{remedy} to keep their records, or give those up with `{GIVE_UP}`");
+    let advice =
+        format!("{remedy} to keep their records, or give those up with `{GIVE_UP}`{condition}");
     (count > 0).then(|| Elections.finding(summary, PREVIEW).with_advice(&advice))
 }
 
