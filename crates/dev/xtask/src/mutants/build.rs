@@ -89,8 +89,8 @@ fn isolated_target_directory(directory: &Path, profile: &str) -> anyhow::Result<
     Ok(target)
 }
 
-/// Adds the files that `target` lacks. Cargo modifies fingerprints in place, so those are copied,
-/// and the others linked.
+/// Adds the files that `target` lacks. Cargo modifies fingerprints and the logs of build scripts in
+/// place, so those are copied, and the others linked.
 fn seed(source: &Path, target: &Path) -> io::Result<()> {
     fs::create_dir_all(target)?;
     for entry in fs::read_dir(source)? {
@@ -99,7 +99,7 @@ fn seed(source: &Path, target: &Path) -> io::Result<()> {
         if entry.file_type()?.is_dir() {
             seed(&from, &to)?;
         } else if to.symlink_metadata().is_err() {
-            if source.ends_with("fingerprint") {
+            if source.ends_with("fingerprint") || source.ends_with("run") {
                 fs::copy(&from, &to)?;
                 File::open(&to)?.set_modified(entry.metadata()?.modified()?)?;
             } else {
@@ -167,6 +167,18 @@ mod tests {
         };
         assert!(compare(&binary));
         assert!(!compare(&unit.join("fingerprint/invoked.timestamp")));
+    }
+
+    /// Otherwise a build script that runs again here would outdate the other target directory.
+    #[test]
+    fn build_script_logs_are_not_shared() {
+        let directory = tempfile::tempdir().unwrap();
+        let [theirs, mine] = ["theirs", "mine"].map(|name| directory.path().join(name));
+        fs::create_dir_all(theirs.join("run")).unwrap();
+        fs::write(theirs.join("run/stdout"), "old").unwrap();
+        seed(&theirs, &mine).unwrap();
+        fs::write(mine.join("run/stdout"), "new").unwrap();
+        assert_eq!(fs::read(theirs.join("run/stdout")).unwrap(), b"old");
     }
 
     /// This ensures that a second run compiles nothing, and that a moved file leaves no stale copy.
