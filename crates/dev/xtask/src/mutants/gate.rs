@@ -28,8 +28,9 @@ impl Outcome<'_> {
     /// designated tests are verified to pass in the baseline run. The baseline run must have no
     /// failures.
     pub(super) fn is_good(&self) -> bool {
+        let is_catch = |finding: &Finding| finding.found && !finding.was_killed;
         match self.mutant {
-            Some(_) => self.findings.first().is_some_and(|finding| finding.found),
+            Some(_) => self.findings.first().is_some_and(is_catch),
             None => self.found().is_none(),
         }
     }
@@ -91,18 +92,33 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn mutant_missed_by_its_designated_test_is_a_failure() {
-        let finding = |found: &bool| Finding {
+    fn finding(found: bool) -> Finding {
+        Finding {
             binary: String::new(),
-            found: *found,
+            found,
+            was_killed: false,
             failures: String::new(),
             message: String::new(),
             elapsed: Duration::ZERO,
-        };
+        }
+    }
+
+    #[test]
+    fn timeout_catches_no_mutant_and_fails_the_baseline() {
+        for mutant in [Some(&Mutant::default()), None] {
+            let findings = vec![Finding {
+                was_killed: true,
+                ..finding(true)
+            }];
+            assert!(!Outcome { mutant, findings }.is_good());
+        }
+    }
+
+    #[test]
+    fn mutant_missed_by_its_designated_test_is_a_failure() {
         let mutant = Mutant::default();
         let is_good = |mutant: Option<&Mutant>, found: &[bool]| {
-            let findings = found.iter().map(finding).collect();
+            let findings = found.iter().copied().map(finding).collect();
             Outcome { mutant, findings }.is_good()
         };
         assert!(is_good(Some(&mutant), &[true]));

@@ -59,7 +59,7 @@ pub(crate) fn mutants(options: &Options) -> anyhow::Result<()> {
     let wanted = |mutant: &&Mutant| options.only.is_empty() || options.only.contains(&mutant.name);
     let chosen: Vec<&Mutant> = mutants.iter().filter(wanted).collect();
     let profile = match options.found_by.as_deref() {
-        // These are quick without optimisation. A slow test would time out, and seem to catch all.
+        // These are quick without optimisation. Other tests would time out.
         Some("raft/scenarios") => TEST_PROFILE,
         _ => LONG_PROFILE,
     };

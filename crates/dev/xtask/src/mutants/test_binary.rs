@@ -47,8 +47,10 @@ pub(crate) struct TestBinary {
 #[derive(Clone, Debug)]
 pub(super) struct Finding {
     pub(super) binary: String,
-    /// Whether the binary failed, and so caught the mutant.
+    /// Whether the binary failed.
     pub(super) found: bool,
+    /// Whether it failed only by exceeding a time limit, as it might without the mutant.
+    pub(super) was_killed: bool,
     /// A summary of the failed tests.
     pub(super) failures: String,
     /// The first panic message.
@@ -93,6 +95,7 @@ impl TestBinary {
         Finding {
             binary: self.name.clone(),
             found: !output.status.success(),
+            was_killed,
             failures: if was_killed {
                 "timed out".to_owned()
             } else {
