@@ -138,11 +138,12 @@ impl Setting {
     }
 
     /// Returns the environment variable name, such as `DMQ_KRAFT_NODE_ID` for `dmq.kraft.node-id`.
-    /// Kafka settings get the prefix `DMQ_`, because Kubernetes and Kafka's images set variables
-    /// such as `KAFKA_PORT`.
+    /// Kafka settings and those without a section get the prefix `DMQ_`, because other software
+    /// sets variables such as `KAFKA_PORT` and `INSECURE`.
     pub fn environment_variable(&self) -> String {
         let is_kafka = self.path.split('.').any(|word| word == "kafka");
-        let prefix = if is_kafka { "DMQ_" } else { "" };
+        let needs_prefix = is_kafka || !self.path.contains('.');
+        let prefix = if needs_prefix { "DMQ_" } else { "" };
         format!("{prefix}{}", self.path.replace(['.', '-'], "_")).to_uppercase()
     }
 }

@@ -246,6 +246,9 @@ settings! {
     COMPAT_USERS_FILE = "compat.users-file", Text, "",
         "YAML file with the usernames, passwords and roles for the Java client; read on every \
          login";
+    INSECURE = "insecure", OneOf(&["true", "false"]), "false",
+        "Start even though other machines can use a port without credentials; without accounts, \
+         also accept any host name from loopback clients";
     ADMIN_TOKEN_FILE = "auth.admin-token-file", Text, "",
         "File with the bearer tokens for admin routes, one per line; if unset, they accept only \
          loopback clients";
@@ -279,5 +282,10 @@ mod tests {
         assert_eq!(KAFKA_PORT.environment_variable(), "DMQ_KAFKA_PORT");
         assert_eq!(TLS_KAFKA_MODE.environment_variable(), "DMQ_TLS_KAFKA_MODE");
         assert_eq!(SERVER_PORT.environment_variable(), "SERVER_PORT");
+    }
+
+    #[test]
+    fn variable_of_other_software_cannot_make_a_node_insecure() {
+        assert_eq!(INSECURE.environment_variable(), "DMQ_INSECURE");
     }
 }

@@ -122,6 +122,8 @@ pub enum FindingKind {
     KafkaVersion,
     /// Kafka brokers that crash detection cannot watch.
     CrashDetection,
+    /// Nodes or Kafka brokers that other machines can use without credentials.
+    OpenPorts,
     /// Anything else, including kinds that this client does not know.
     #[default]
     #[serde(other)]
