@@ -159,7 +159,7 @@ mod tests {
     use rustls::pki_types::pem::PemObject as _;
 
     use super::*;
-    use crate::certificates::{Pair, issue, new_authority};
+    use crate::certificates::{InSecret as _, Pair, issue, new_authority};
     use crate::fixture::secret;
 
     #[test]

@@ -8,11 +8,11 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::time::Duration;
 
 use dmq_api::certificates::{self as diagnosis, PairError};
 use dmq_api::crypto;
 use dmq_api::rest::security::{clean_pem, fingerprint};
+use dmq_ca::since_epoch;
 use dmq_crd::TlsPort;
 use dmq_crd::names::key;
 use jiff::Timestamp;
@@ -24,7 +24,10 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use x509_parser::extensions::GeneralName;
 
-pub use self::ca::{Pair, authority_of, issue, issue_client, new_authority, signer_keys, signers};
+pub use self::ca::{
+    InSecret, Pair, authority_of, issue, issue_as, issue_client, new_authority, signer_keys,
+    signers,
+};
 use crate::observed::{Bundle, Certificate};
 
 /// DER-encoded CA certificates, keyed by fingerprint.
@@ -272,8 +275,4 @@ fn describe(certificate: &CertificateDer<'_>) -> Result<Certificate, String> {
 
 fn unix_time(at: Timestamp) -> UnixTime {
     UnixTime::since_unix_epoch(since_epoch(at))
-}
-
-fn since_epoch(at: Timestamp) -> Duration {
-    Duration::from_secs(u64::try_from(at.as_second()).unwrap_or_default())
 }

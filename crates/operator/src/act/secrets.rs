@@ -12,7 +12,8 @@ use super::{Actor, post_params};
 use crate::brokers::EarlierVersions;
 use crate::certificates::brokers::{keystore, published_bundle};
 use crate::certificates::{
-    Pair, authorities, issue, issue_client, new_authority, pem_text, signer_keys, signers, to_pem,
+    InSecret as _, Pair, authorities, issue, issue_client, new_authority, pem_text, signer_keys,
+    signers, to_pem,
 };
 use crate::error::{Error, ErrorContext as _};
 use crate::observe::{broker_source_name, source_name};

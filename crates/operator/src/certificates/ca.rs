@@ -1,40 +1,30 @@
-//! The operator's built-in CA and the certificates that it issues. All keys are ECDSA P-256.
+//! The operator's CAs and certificates, as they are stored in Secrets.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
+pub use dmq_ca::{Pair, issue, issue_as, issue_client, new_authority};
 use dmq_crd::names::key;
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, SanType, date_time_ymd,
-};
 
-use super::{certificates, chain_with_key, describe, pem_text, since_epoch};
+use super::{certificates, chain_with_key, describe, pem_text};
 use crate::observed::Certificate;
 
-/// Certificates are backdated by this much to tolerate clock skew.
-const BACKDATED: Duration = Duration::from_hours(2);
+/// Converts a [`Pair`] from and to a Secret.
+pub trait InSecret: Sized {
+    /// Reads the certificate and key from a Secret.
+    fn of(secret: &Secret) -> Result<Self, String>;
 
-/// A PEM-encoded certificate and private key.
-pub struct Pair {
-    /// The leaf certificate, followed by any intermediates.
-    pub certificate: String,
-    pub key: String,
+    /// Returns the Secret data for this pair and the given CA bundle.
+    fn with<'a>(&'a self, authorities: &'a str) -> [(&'static str, &'a str); 3];
 }
 
-impl Pair {
-    /// Reads the certificate and key from a Secret.
-    pub fn of(secret: &Secret) -> Result<Self, String> {
+impl InSecret for Pair {
+    fn of(secret: &Secret) -> Result<Self, String> {
         Ok(Self {
             certificate: pem_text(secret, key::CERTIFICATE)?,
             key: pem_text(secret, key::PRIVATE_KEY)?,
         })
     }
 
-    /// Returns the Secret data for this pair and the given CA bundle.
-    pub fn with<'a>(&'a self, authorities: &'a str) -> [(&'static str, &'a str); 3] {
+    fn with<'a>(&'a self, authorities: &'a str) -> [(&'static str, &'a str); 3] {
         [
             (key::CERTIFICATE, &self.certificate),
             (key::PRIVATE_KEY, &self.key),
@@ -43,23 +33,11 @@ impl Pair {
     }
 }
 
-/// Generates a CA. Its name ends with a timestamp, because some clients identify CAs by name.
-pub fn new_authority(name: &str, days: i32, now: Timestamp) -> Result<Pair, rcgen::Error> {
-    let mut params = params(&format!("{name} {}", now.as_millisecond()), days, now);
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let key = KeyPair::generate()?;
-    Ok(Pair {
-        certificate: params.self_signed(&key)?.pem(),
-        key: key.serialize_pem(),
-    })
-}
-
 /// Returns the CA certificate in a Secret, or `None` if the Secret does not hold a complete, usable
 /// CA.
 pub fn authority_of(secret: &Secret) -> Option<Certificate> {
     let chain = chain_with_key(secret).ok()?;
-    issuer(&Pair::of(secret).ok()?).ok()?;
+    Pair::of(secret).ok().filter(Pair::can_sign)?;
     let is_whole = certificates(secret, key::AUTHORITIES).ok()? == chain;
     describe(&chain[0]).ok().filter(|_| is_whole)
 }
@@ -79,71 +57,8 @@ pub fn signers(secret: &Secret) -> Vec<(Certificate, Pair)> {
             certificate: pem_text(secret, &certificate).ok()?,
             key: pem_text(secret, &key).ok()?,
         };
-        issuer(&pair).ok().filter(|_| trusted.contains(&der))?;
-        Some((describe(&der).ok()?, pair))
+        let is_usable = pair.can_sign() && trusted.contains(&der);
+        is_usable.then_some((describe(&der).ok()?, pair))
     };
     (0..trusted.len()).filter_map(read).collect()
-}
-
-/// Issues a node certificate with a new key.
-pub fn issue(
-    authority: &Pair,
-    names: &BTreeSet<String>,
-    days: i32,
-    now: Timestamp,
-) -> Result<Pair, rcgen::Error> {
-    let mut params = params("dmq-metadata", days, now);
-    for name in names {
-        let kind = if name.contains(':') {
-            SanType::URI
-        } else {
-            SanType::DnsName
-        };
-        params
-            .subject_alt_names
-            .push(kind(name.as_str().try_into()?));
-    }
-    params.extended_key_usages = vec![
-        ExtendedKeyUsagePurpose::ServerAuth,
-        ExtendedKeyUsagePurpose::ClientAuth,
-    ];
-    sign(params, authority)
-}
-
-/// Issues a client certificate with a new key.
-pub fn issue_client(
-    authority: &Pair,
-    common_name: &str,
-    until: Timestamp,
-    now: Timestamp,
-) -> Result<Pair, rcgen::Error> {
-    let mut params = params(common_name, 0, now);
-    params.not_after = date_time_ymd(1970, 1, 1) + since_epoch(until);
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    sign(params, authority)
-}
-
-fn sign(mut params: CertificateParams, authority: &Pair) -> Result<Pair, rcgen::Error> {
-    params.is_ca = IsCa::ExplicitNoCa;
-    params.use_authority_key_identifier_extension = true;
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    let key = KeyPair::generate()?;
-    Ok(Pair {
-        certificate: params.signed_by(&key, &issuer(authority)?)?.pem(),
-        key: key.serialize_pem(),
-    })
-}
-
-fn issuer(authority: &Pair) -> Result<Issuer<'static, KeyPair>, rcgen::Error> {
-    Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)
-}
-
-fn params(name: &str, days: i32, now: Timestamp) -> CertificateParams {
-    let now = date_time_ymd(1970, 1, 1) + since_epoch(now);
-    let mut params = CertificateParams::default();
-    params.distinguished_name = DistinguishedName::new();
-    params.distinguished_name.push(DnType::CommonName, name);
-    params.not_before = now - BACKDATED;
-    params.not_after = now + Duration::from_hours(24) * days.unsigned_abs();
-    params
 }

@@ -17,8 +17,8 @@ use super::super::security;
 use crate::act::Actor;
 use crate::certificates::brokers::{keystore, verify_client};
 use crate::certificates::{
-    Pair, authorities, certificates, issue, issue_client, new_authority, pem_text, store, verify,
-    verify_host,
+    InSecret as _, Pair, authorities, certificates, issue, issue_client, new_authority, pem_text,
+    store, verify, verify_host,
 };
 use crate::desired::Desired;
 use crate::fixture::{Api, failure, observation, secret};
