@@ -80,8 +80,13 @@ pub mod annotation {
     pub const KAFKA_REPLICATION_DOMAIN: &str = "dmq.io/kafka-replication-domain";
     /// Set by users on the custom resource to the name of the Secret with the certificate that
     /// brokers present to clients. The operator copies each valid one to [`super::broker_tls`], which
-    /// has this annotation too.
+    /// has this annotation too. With the name [`super::broker_authority`], it issues one instead.
     pub const KAFKA_CERTIFICATE: &str = "dmq.io/kafka-certificate";
+    /// Set by the `dmq-kafka` chart on its StatefulSet, to the protocol of the listener `CLIENT`. The
+    /// operator then restarts no broker into a protocol that its clients do not use.
+    pub const CLIENT_PROTOCOL: &str = "dmq.io/client-protocol";
+    /// On a pod of the `dmq-kafka` chart, its broker's configuration.
+    pub const SERVER_PROPERTIES: &str = "dmq.io/server-properties";
     /// On a Secret that brokers read only at startup, when each of its earlier versions was replaced
     /// and when it stops working.
     pub const EARLIER_VERSIONS: &str = "dmq.io/earlier-versions";
@@ -93,7 +98,8 @@ pub mod annotation {
     /// What release 0.5.0 recorded on [`super::broker_tls`] in place of [`EARLIER_VERSIONS`].
     pub const PREVIOUS_EXPIRY: &str = "dmq.io/previous-certificate-expiry";
     /// Set by users on the custom resource to the comma-separated hosts at which clients reach the
-    /// brokers. A renewed certificate must still cover those that the current one covers.
+    /// brokers. A renewed certificate must still cover those that the current one covers, and
+    /// an issued one covers them all.
     pub const KAFKA_CERTIFICATE_HOSTS: &str = "dmq.io/kafka-certificate-hosts";
     /// Set by users on the custom resource to the configs that `brokers/default` must have, with
     /// `name=value` on each line.
@@ -326,6 +332,11 @@ pub fn broker_budget(name: &str) -> String {
 /// The Secret with the last valid certificate from [`annotation::KAFKA_CERTIFICATE`].
 pub fn broker_tls(name: &str) -> String {
     format!("{name}-broker-tls")
+}
+
+/// The Secret with the CA from which the operator issues [`broker_tls`].
+pub fn broker_authority(name: &str) -> String {
+    format!("{name}-broker-authority")
 }
 
 /// The Secret with the key store and the CA for the traffic between brokers.

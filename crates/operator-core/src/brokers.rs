@@ -69,6 +69,8 @@ pub struct ObservedBrokers {
 pub struct BrokerStatefulSet {
     /// The value of [`annotation::BROKER_REVISION`].
     pub revision: Option<String>,
+    /// The value of [`annotation::CLIENT_PROTOCOL`].
+    pub client_protocol: Option<String>,
     pub replicas: usize,
 }
 
@@ -101,6 +103,33 @@ impl ObservedBrokers {
         self.secrets = secrets;
         let renewed = self.renewed_pods(now);
         self.outdated.extend(renewed);
+    }
+
+    /// Returns why a broker that restarts would be cut off from the others, or from its clients.
+    fn lockout(&self) -> Option<String> {
+        self.changed_credentials()
+            .or_else(|| self.changed_protocol())
+    }
+
+    /// Reports a pod whose clients could not connect to its replacement. Helm rejects such an upgrade,
+    /// but Argo CD and `helm template` cannot see the release.
+    fn changed_protocol(&self) -> Option<String> {
+        let mut sets = self.stateful_sets.iter();
+        let next = sets.find_map(|set| set.client_protocol.as_deref())?;
+        let mut running = self.managed().filter(|pod| pod::started_at(pod).is_some());
+        running.find_map(|pod| {
+            let current = pod::listener_protocol(pod, "CLIENT")?;
+            let can_move = pod::listener_protocol(pod, "SECURE").is_some();
+            (current != next && !can_move).then(|| {
+                format!(
+                    "replacing pod {} would change port 9092 from {current} to {next}, and lock \
+                     out its clients; restore the chart's values, which after an upgrade from \
+                     0.6.0 takes insecure=true, and see \
+                     docs/guides/kafka-chart.md#secure-a-running-release",
+                    pod.name_any()
+                )
+            })
+        })
     }
 
     /// Reports a pod whose broker would reject one that starts now.

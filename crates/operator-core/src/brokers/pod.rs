@@ -59,7 +59,18 @@ pub(super) fn is_crash_looping(pod: &Pod) -> bool {
     containers.any(|it| !it.ready && it.restart_count >= RESTARTS_MAX)
 }
 
-pub(super) fn mounts(pod: &Pod, secret: &str) -> bool {
+/// Returns the protocol of a listener, if the pod is one of the `dmq-kafka` chart's and has it.
+pub(super) fn listener_protocol<'a>(pod: &'a Pod, listener: &str) -> Option<&'a str> {
+    let mut lines = pod
+        .annotations()
+        .get(annotation::SERVER_PROPERTIES)?
+        .lines();
+    let map = lines.find_map(|line| line.strip_prefix("listener.security.protocol.map="))?;
+    let mut entries = map.split(',').filter_map(|entry| entry.split_once(':'));
+    entries.find_map(|(name, protocol)| (name == listener).then_some(protocol))
+}
+
+pub fn mounts(pod: &Pod, secret: &str) -> bool {
     let mut volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
     volumes.any(|volume| {
         let direct = volume

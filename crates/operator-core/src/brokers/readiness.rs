@@ -75,7 +75,7 @@ fn failure(
     if let ConfigsState::Rejected(_) = observed.configs {
         return Some((observed.configs.verdict().2, REPAIR_TIMEOUT));
     }
-    if let Some(why) = observed.changed_credentials() {
+    if let Some(why) = observed.lockout() {
         return Some((format!("No broker may restart: {why}."), REPAIR_TIMEOUT));
     }
     let (_, reason, message) = observed.certificate_verdict(now)?;

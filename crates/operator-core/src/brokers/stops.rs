@@ -77,7 +77,7 @@ impl<'a> Stops<'a> {
                 || Some("no controller serves the brokers".to_owned()),
                 |view| {
                     (observed.missing_certificate(now).map(str::to_owned))
-                        .or_else(|| observed.changed_credentials())
+                        .or_else(|| observed.lockout())
                         .or_else(|| obstacle(view, &pods))
                 },
             ),

@@ -391,3 +391,35 @@ fn error_of_a_broker_is_quoted_even_if_it_has_never_registered() {
         assert_eq!(observed.report(&[]), note.as_slice());
     }
 }
+
+#[test]
+fn client_protocol_changes_only_once_every_broker_has_the_secure_listener() {
+    let (open, both) = ("CLIENT:PLAINTEXT", "CLIENT:PLAINTEXT,SECURE:SASL_SSL");
+    let closed = "CLIENT:SASL_SSL,SECURE:SASL_SSL";
+    for (running, next, is_held) in [
+        ([open; 3], Some("SASL_SSL"), true),
+        (["CLIENT:SASL_PLAINTEXT"; 3], Some("SASL_SSL"), true),
+        ([open, both, both], Some("SASL_SSL"), true),
+        ([open, open, both], Some("PLAINTEXT"), false),
+        ([both, both, closed], Some("SASL_SSL"), false),
+        // The chart of 0.6.0 has no other way to secure a release.
+        ([open; 3], None, false),
+    ] {
+        let mut observed = healthy();
+        observed.outdated.insert("kafka-0".to_owned());
+        observed.stateful_sets.push(BrokerStatefulSet {
+            revision: None,
+            client_protocol: next.map(str::to_owned),
+            replicas: 3,
+        });
+        for (id, listeners) in running.into_iter().enumerate() {
+            let text = format!("a=b\nlistener.security.protocol.map=CONTROLLER:SSL,{listeners}\n");
+            let annotations = observed.pod(id).annotations_mut();
+            annotations.insert(annotation::SERVER_PROPERTIES.to_owned(), text);
+        }
+        let stops = Stops::decide(&observed, at(2).0);
+        assert_eq!(stops.next_replacement(&observed).is_none(), is_held);
+        let obstacle = stops.obstacle.unwrap_or_default();
+        assert_eq!(obstacle.contains("insecure=true"), is_held, "{obstacle}");
+    }
+}

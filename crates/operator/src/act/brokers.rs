@@ -1,5 +1,6 @@
 //! Executes the decisions about the pods of Kafka brokers.
 
+mod issued;
 mod secrets;
 
 use dmq_crd::DmqMetadataCluster;

@@ -6,11 +6,12 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dmq_crd::names::key;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
+use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use x509_parser::public_key::PublicKey;
 
@@ -93,6 +94,25 @@ impl KeyStore {
                 self.authorities.clear();
             }
         }
+    }
+
+    /// Returns this certificate with the CAs in a PEM bundle, unless none of them has signed it.
+    pub(crate) fn with_authorities(&self, bundle: &str) -> Option<Self> {
+        let authorities = CertificateDer::pem_slice_iter(bundle.as_bytes());
+        let next = Self {
+            leaf: self.leaf.clone(),
+            chain: self.chain.clone(),
+            key: self.key.clone_key(),
+            authorities: authorities.collect::<Result<_, _>>().ok()?,
+        };
+        (!next.authorities.is_empty() && next.is_trusted()).then_some(next)
+    }
+
+    /// Whether two thirds of the lifetime have passed, or one of these hosts or wildcards is missing.
+    pub(crate) fn is_due(&self, hosts: &BTreeSet<String>, now: Timestamp) -> bool {
+        let (from, until) = (self.leaf.not_before, self.leaf.not_after);
+        let has = |host: &String| self.covers(&host.replacen('*', "any", 1));
+        now.duration_until(until) < from.duration_until(until) / 3 || !hosts.iter().all(has)
     }
 
     /// Whether a broker that has loaded `other` must restart. It may verify clients with the CAs.

@@ -141,6 +141,7 @@ fn summarise(set: &StatefulSet) -> BrokerStatefulSet {
     let revision = set.annotations().get(annotation::BROKER_REVISION);
     BrokerStatefulSet {
         revision: revision.map(|it| names::bare(it).to_owned()),
+        client_protocol: set.annotations().get(annotation::CLIENT_PROTOCOL).cloned(),
         replicas: usize::try_from(replicas.unwrap_or(1)).unwrap_or_default(),
     }
 }

@@ -23,6 +23,7 @@ impl Release {
         cluster.metadata.generation = Some(1);
         (cluster.annotations_mut()).insert(annotation::BROKER_REVISION.to_owned(), "a".to_owned());
         observed.stateful_sets.push(BrokerStatefulSet {
+            client_protocol: None,
             revision: Some("a".to_owned()),
             replicas: 3,
         });

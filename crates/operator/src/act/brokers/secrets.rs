@@ -25,8 +25,8 @@ const BROKER_USER: &str = "broker";
 /// Long enough to notice a change, and too short to confirm a guess of the password.
 const CHECKSUM_DIGITS: usize = 4;
 /// Like the brokers' password, their certificate for each other does not expire in practice, so that
-/// no unattended renewal can stop replication.
-const REPLICATION_DAYS: i32 = 100 * 365;
+/// no unattended renewal can stop replication. Nor does the CA that their clients trust.
+pub(super) const FOREVER_DAYS: i32 = 100 * 365;
 
 impl BrokerActor<'_> {
     /// Creates those that are missing. They have no owner, because the brokers and the credentials
@@ -46,7 +46,11 @@ impl BrokerActor<'_> {
         Ok(())
     }
 
-    async fn create_secret(&self, name: &str, data: BTreeMap<String, String>) -> Result<(), Error> {
+    pub(super) async fn create_secret(
+        &self,
+        name: &str,
+        data: BTreeMap<String, String>,
+    ) -> Result<(), Error> {
         let api = self.api::<Secret>();
         let found = api.get_metadata_opt(name).await;
         if found.doing(format!("reading Secret {name}"))?.is_some() {
@@ -72,7 +76,8 @@ impl BrokerActor<'_> {
             listener: None,
         };
         if let Some(source) = self.cluster.request(annotation::KAFKA_CERTIFICATE) {
-            secrets.listener = Some(self.copy_certificate(source, observed).await?);
+            let copied = self.copy_certificate(source, observed, Timestamp::now());
+            secrets.listener = Some(copied.await?);
         }
         Ok(secrets)
     }
@@ -108,11 +113,13 @@ impl BrokerActor<'_> {
         Ok(Some(digest.chars().rev().take(CHECKSUM_DIGITS).collect()))
     }
 
-    /// Updates the brokers' copy of the Secret `source`, unless that is invalid.
-    async fn copy_certificate(
+    /// Updates the brokers' copy of the Secret `source`, unless that is invalid. If `source` is
+    /// [`names::broker_authority`], the brokers get a certificate from that CA instead.
+    pub(super) async fn copy_certificate(
         &self,
         source: &str,
         observed: &ObservedBrokers,
+        now: Timestamp,
     ) -> Result<ListenerCertificate, Error> {
         let name = names::broker_tls(self.cluster.instance());
         let given = self.read_secret(source).await?;
@@ -128,24 +135,32 @@ impl BrokerActor<'_> {
             is_from_other_source: recorded(annotation::KAFKA_CERTIFICATE)
                 .is_some_and(|it| it != source),
         };
+        let is_issued = source == names::broker_authority(self.cluster.instance());
         let update = async {
-            let mut store = KeyStore::parse(&given.ok_or("it does not exist")?)?;
+            let mut store = if is_issued {
+                let is_trusted = copy.is_some() && !state.is_from_other_source;
+                let authority = match given {
+                    Some(authority) => authority,
+                    None => self.create_authority(is_trusted).await?,
+                };
+                (self.issue_certificate(&authority, current.as_ref(), observed, now)).await?
+            } else {
+                KeyStore::parse(&given.ok_or("it does not exist")?)?
+            };
             store.inherit_authorities(current.as_ref());
             let mut next = state.clone();
             if current.as_ref() == Some(&store) && !state.is_from_other_source {
                 return Ok(next);
             }
-            let now = Timestamp::now();
-            let hosts = self.cluster.request(annotation::KAFKA_CERTIFICATE_HOSTS);
-            let hosts: Vec<&str> = hosts
-                .unwrap_or_default()
-                .split(',')
-                .map(str::trim)
-                .collect();
+            let hosts = self.certificate_hosts();
+            let hosts: Vec<&str> = hosts.iter().map(String::as_str).collect();
             store.check_replaces(current.as_ref(), &hosts, now)?;
             let needs_restarts = match &current {
                 Some(current) => store.supersedes(current),
-                None => observed.pods.iter().any(|it| pod::started_at(it).is_some()),
+                // A broker may have loaded the user's Secret itself, but an issued one only from here.
+                None => observed.pods.iter().any(|it| {
+                    pod::started_at(it).is_some() && (!is_issued || pod::mounts(it, &name))
+                }),
             };
             if needs_restarts {
                 (next.earlier).push(now, state.copy.as_ref().map(|it| it.not_after));
@@ -203,9 +218,9 @@ impl BrokerActor<'_> {
 /// The CA's key is discarded, so the brokers trust no other certificate.
 fn replication_files(domain: &str) -> Result<BTreeMap<String, String>, rcgen::Error> {
     let now = Timestamp::now();
-    let ca = new_authority("Kafka replication", REPLICATION_DAYS, now)?;
+    let ca = new_authority("Kafka replication", FOREVER_DAYS, now)?;
     let hosts = [domain.to_owned(), format!("*.{domain}")];
-    let pair = issue(&ca, &hosts.into(), REPLICATION_DAYS, now)?;
+    let pair = issue(&ca, &hosts.into(), FOREVER_DAYS, now)?;
     Ok(BTreeMap::from([
         (key::KEYSTORE.to_owned(), pair.key + &pair.certificate),
         (key::AUTHORITIES.to_owned(), ca.certificate),
