@@ -68,18 +68,30 @@ properties: {}
 # as [min.insync.replicas]. The error that rejects a property gives the reason, and this list.
 uncheckedProperties: []
 
+# By default, clients need TLS and a SCRAM login, ACLs apply, and replication is encrypted. This
+# turns off whichever of those you have not set below, and TLS for the quorum's REST API.
+insecure: false
+
 tls:
-  # Enables TLS for clients. The Secret has `tls.crt`, `tls.key`, and `ca.crt` if
-  # the CA is private. When it is renewed, the operator restarts the brokers one at a time.
+  # Your own certificate for clients. The Secret has `tls.crt`, `tls.key`, and `ca.crt` if the CA is
+  # private. If empty, the operator issues one. A renewal restarts the brokers one at a time.
   secretName: ""
+  # Makes clients log in with a certificate from a CA in this Secret's `ca.crt`. SCRAM then moves to
+  # the ports of `secureListener`.
+  clientCaSecretName: ""
   # Encrypts the traffic between brokers, with a generated certificate. It cannot change later.
-  replication: false
+  # replication: true
 
 scram:
-  # Requires SCRAM-SHA-512 and ACLs for clients, and creates the super user `admin`.
-  enabled: false
+  # Requires SCRAM-SHA-512 and ACLs for clients, and creates the super user `admin`. Turning it off
+  # needs `insecure`.
+  # enabled: true
   # Enables delegation tokens. The Secret has a random ASCII string in `secret-key`.
   tokenSecretName: ""
+
+# Adds port 9093, which has TLS and SCRAM even with `insecure`. Clients move there before you change
+# how port 9092 is secured.
+secureListener: false
 
 external:
   # Creates a Service for each broker, for clients outside Kubernetes.
@@ -91,6 +103,8 @@ external:
   host: ""
   # With NodePort, broker N uses this port plus N. A LoadBalancer uses 9094.
   firstNodePort: 31090
+  # The same for `secureListener`. If 0, it is firstNodePort plus 100. A LoadBalancer uses 9095.
+  firstSecureNodePort: 0
   # Annotations for the Services, with {id} for the broker's ID.
   annotations: {}
 

@@ -1,5 +1,7 @@
 //! Renders the `dmq-kafka` chart. `e2e::kafka::chart` installs it.
 
+mod security;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
@@ -207,7 +209,8 @@ fn properties_that_would_stop_writes_or_brokers_are_rejected() {
     });
     rendered(&with_tls(safe)).unwrap();
     // Without TLS, nothing restarts the brokers unattended, and 0.4.0 accepted this.
-    let mut values = json!({"properties": {"offsets.topic.replication.factor": 1}});
+    let mut values =
+        json!({"insecure": true, "properties": {"offsets.topic.replication.factor": 1}});
     rendered(&values).unwrap();
     let issued = json!({"mode": "CertManager", "issuerRef": {"name": "a"}});
     values["quorum"] = json!({"kafka": {"tls": issued}});
@@ -241,7 +244,7 @@ fn unchecked_minimum_isr_reaches_the_quorum_and_the_brokers() {
 #[ignore = "needs Helm: cargo xtask test chart"]
 fn error_lists_every_checked_property_and_one_complete_flag() {
     let mut values = json!({
-        "tls": {"secretName": "tls"},
+        "insecure": true, "tls": {"secretName": "tls"},
         "properties": {
             "authorizer.class.name": "org.example.Authorizer", "min.insync.replicas": 3,
             "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
@@ -346,7 +349,7 @@ fn every_property_of_the_controller_reaches_the_quorum_or_is_rejected() {
         ("allow.everyone.if.no.acl.found", "TRUE"),
     ]);
     let quorum = object(
-        &json!({"properties": properties}),
+        &json!({"insecure": true, "properties": properties}),
         "DmqMetadataCluster",
         "kafka-meta",
     );
@@ -362,12 +365,15 @@ fn every_property_of_the_controller_reaches_the_quorum_or_is_rejected() {
     let lists = fs::read_to_string(chart("dmq-kafka") + "/data/properties.yaml").unwrap();
     let lists: Value = serde_yaml::from_str(&lists).unwrap();
     for (key, advice) in lists["rejected"].as_object().unwrap() {
-        let error = rendered(&json!({"properties": {key: "1"}})).unwrap_err();
+        // With SCRAM, the chart sets the authorizer itself.
+        let mut values = json!({"insecure": true, "properties": {key: "1"}});
+        let error = rendered(&values).unwrap_err();
         assert!(
             error.contains(key) && error.contains(advice.as_str().unwrap()),
             "{error}"
         );
-        rendered(&json!({"properties": {key: "1"}, "uncheckedProperties": [key]})).unwrap();
+        values["uncheckedProperties"] = json!([key]);
+        rendered(&values).unwrap();
     }
 }
 
@@ -517,7 +523,7 @@ fn compare_with_release(number: u8) {
     assert!(!released.is_empty());
     for chart in [copy.to_str().unwrap(), &chart("dmq-kafka")] {
         let values = "--set=scram.enabled=true,external.enabled=true,tls.secretName=tls";
-        let text = helm(&["template", "kafka", chart, "--kube-version=1.29.0", values]);
+        let text = rendered_with_flags(chart, &[values, "--set=tls.replication=false"]);
         let now = objects(&text.unwrap());
         // The hook's name changes with its template.
         for (key, before) in released.iter().filter(|it| it.0.0 != "Job") {

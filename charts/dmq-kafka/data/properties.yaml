@@ -23,7 +23,7 @@ owned:
 rejected:
   alter.config.policy.class.name: &policy enforce the policy with `kubectl dmq acls add`, or in your tooling
   create.topic.policy.class.name: *policy
-  authorizer.class.name: use the standard authorizer, for example with `--set scram.enabled=true`
+  authorizer.class.name: use the standard authorizer, which the chart sets up together with SCRAM
   delegation.token.secret.key: put the key in a Secret, and name that in scram.tokenSecretName
   controller.quota.window.num: &quota use `--set 'quorum.config.kafka\.quota-burst-seconds=SECONDS'`
   controller.quota.window.size.seconds: *quota

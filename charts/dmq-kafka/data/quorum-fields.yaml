@@ -1,5 +1,5 @@
 # Generated from the CRD by `cargo xtask fix`: do not edit.
-quorum: [auth, backup, bootstrap, brokerRevision, clusterDomain, clusterId, compat, config, deletionProtection, hibernate, image, kafka, monitoring, networkPolicy, pod, podDisruptionBudget, raft, recovery, replicas, service, storage, store, suspend, tls, updateStrategy, version]
+quorum: [auth, backup, bootstrap, brokerRevision, clusterDomain, clusterId, compat, config, deletionProtection, hibernate, image, insecure, kafka, monitoring, networkPolicy, pod, podDisruptionBudget, raft, recovery, replicas, service, storage, store, suspend, tls, updateStrategy, version]
 quorum.auth: [required, tokens, usersSecretRef]
 quorum.auth.usersSecretRef: [name]
 quorum.backup: [destination, retention, schedule]

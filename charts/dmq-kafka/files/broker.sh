@@ -4,12 +4,15 @@
 . /etc/kafka/chart/client.sh
 id=${POD_NAME##*-}
 host=$POD_NAME.$BROKER_DOMAIN
-advertised=INTERNAL://$host:9091,CLIENT://$host:9092
+advertised=INTERNAL://$host:9091,CLIENT://$host:9092${SECURE_PORT:+,SECURE://$host:$SECURE_PORT}
 if [ -n "${EXTERNAL_PORT:-}" ]; then
   case $HOST_IP in *:*) HOST_IP="[$HOST_IP]" ;; esac
   external=${EXTERNAL_HOST:-$HOST_IP}
   case $external in *"{id}"*) external=${external%%"{id}"*}$id${external#*"{id}"} ;; esac
   advertised=$advertised,EXTERNAL://$external:$((EXTERNAL_PORT + id * EXTERNAL_PORT_STEP))
+  if [ -n "${SECURE_EXTERNAL_PORT:-}" ]; then
+    advertised=$advertised,SECURE_EXTERNAL://$external:$((SECURE_EXTERNAL_PORT + id * EXTERNAL_PORT_STEP))
+  fi
 fi
 
 # The operator annotates the pod with its node's zone. A restart must not depend on that, so the

@@ -18,12 +18,50 @@ app.kubernetes.io/name: kafka
 app.kubernetes.io/instance: {{ include "dmq-kafka.name" . }}
 {{- end -}}
 
-{{- define "dmq-kafka.protocol" -}}
-{{ ternary "SASL_" "" .Values.scram.enabled }}{{ ternary "PLAINTEXT" "SSL" (empty .Values.tls.secretName) }}
+{{/*
+What the security values amount to, as JSON. `insecure` only changes the defaults of the others.
+
+  protocol          The protocol of the listeners CLIENT and EXTERNAL.
+  anonymous         Whether those accept clients that do not log in.
+  secureListener    Whether there are the listeners SECURE and SECURE_EXTERNAL too.
+  users             Whether any listener has SCRAM, and so whether there are ACLs and `admin`.
+  certificate       The Secret from which the operator takes the brokers' certificate, if any.
+  replication       Whether the listener INTERNAL has TLS.
+  internalProtocol  Its protocol.
+  loginProtocol, loginPort  Where Kafka's tools and DmqUsers connect.
+*/}}
+{{- define "dmq-kafka.security" -}}
+{{- $default := not .Values.insecure }}
+{{- $scram := kindIs "bool" .Values.scram.enabled | ternary .Values.scram.enabled $default }}
+{{- $replication := kindIs "bool" .Values.tls.replication | ternary .Values.tls.replication $default }}
+{{- $tls := or $default (not (empty .Values.tls.secretName)) }}
+{{- $protocol := print (ternary "SASL_" "" $scram) (ternary "SSL" "PLAINTEXT" $tls) }}
+{{- $secureListener := not (empty .Values.secureListener) }}
+{{- if .Values.tls.clientCaSecretName }}
+{{- $protocol = "SSL" }}
+{{- $secureListener = true }}
+{{- end }}
+{{- $issuer := or $tls $secureListener | ternary (printf "%s-meta-broker-authority" (include "dmq-kafka.name" .)) "" }}
+{{- dict
+  "protocol" $protocol
+  "anonymous" (not $scram)
+  "secureListener" $secureListener
+  "users" (or $scram $secureListener)
+  "certificate" (.Values.tls.secretName | default $issuer)
+  "replication" $replication
+  "internalProtocol" (ternary "SASL_SSL" "SASL_PLAINTEXT" $replication)
+  "loginProtocol" (ternary "SASL_SSL" $protocol $secureListener)
+  "loginPort" (ternary "9093" "9092" $secureListener)
+  | toJson }}
 {{- end -}}
 
-{{- define "dmq-kafka.internalProtocol" -}}
-SASL_{{ ternary "PLAINTEXT" "SSL" (empty .Values.tls.replication) }}
+{{- define "dmq-kafka.securingGuide" -}}
+docs/guides/kafka-chart.md#secure-a-running-release
+{{- end -}}
+
+{{/* Broker 0's node port for SECURE_EXTERNAL. */}}
+{{- define "dmq-kafka.firstSecureNodePort" -}}
+{{ .Values.external.firstSecureNodePort | default (add .Values.external.firstNodePort 100) | int }}
 {{- end -}}
 
 {{- define "dmq-kafka.host" -}}
@@ -31,7 +69,7 @@ SASL_{{ ternary "PLAINTEXT" "SSL" (empty .Values.tls.replication) }}
 {{- end -}}
 
 {{- define "dmq-kafka.bootstrap" -}}
-{{ include "dmq-kafka.host" . }}:9092
+{{ include "dmq-kafka.host" . }}:{{ (include "dmq-kafka.security" . | fromJson).loginPort }}
 {{- end -}}
 
 {{- define "dmq-kafka.brokerDomain" -}}

@@ -15,7 +15,7 @@ spec:
 {{- end -}}
 
 {{- /* The Job would wait for a controller. */ -}}
-{{- if and .Values.scram.enabled (not .Values.quorum.hibernate) -}}
+{{- if and (include "dmq-kafka.security" . | fromJson).users (not .Values.quorum.hibernate) -}}
 {{- $name := include "dmq-kafka.name" . -}}
 {{- $template := include "dmq-kafka.adminUser" . -}}
 apiVersion: batch/v1

@@ -1,10 +1,21 @@
 {{- define "dmq-kafka.quorum" -}}
 {{- $name := include "dmq-kafka.name" . -}}
+{{- $security := include "dmq-kafka.security" . | fromJson -}}
 {{- $properties := include "dmq-kafka.strings" .Values.properties | fromYaml -}}
 # Without accounts, any pod could change the metadata over REST.
 auth: {}
+{{- if .Values.insecure }}
+insecure: true
+{{- end }}
 kafka:
-  superUsers: ["User:broker", "User:{{ ternary "admin" "ANONYMOUS" .Values.scram.enabled }}"]
+  superUsers:
+    - User:broker
+    {{- if $security.users }}
+    - User:admin
+    {{- end }}
+    {{- if $security.anonymous }}
+    - User:ANONYMOUS
+    {{- end }}
   {{- with get $properties "allow.everyone.if.no.acl.found" }}
   allowEveryoneIfNoAclFound: {{ eq (trim . | lower) "true" }}
   {{- end }}
@@ -20,11 +31,11 @@ config:
   {{- end }}
   # These are the former names of kafka.brokers.*, so that values can override them under either.
   kafka.sizes.listener: INTERNAL
-  kafka.sizes.security-protocol: {{ include "dmq-kafka.internalProtocol" . }}
+  kafka.sizes.security-protocol: {{ $security.internalProtocol }}
   kafka.sizes.sasl-mechanism: PLAIN
   kafka.sizes.sasl-user: broker
   kafka.sizes.sasl-password-file: {{ $name }}-passwords/broker
-  {{- if .Values.tls.replication }}
+  {{- if $security.replication }}
   kafka.sizes.ca-file: {{ $name }}-meta-replication-tls/ca.crt
   {{- end }}
 {{- end -}}
@@ -35,6 +46,7 @@ config:
 {{- end -}}
 
 {{- $name := include "dmq-kafka.name" . }}
+{{- $security := include "dmq-kafka.security" . | fromJson }}
 {{- $domain := include "dmq-kafka.brokerDomain" . }}
 {{- $spec := mergeOverwrite (include "dmq-kafka.quorum" . | fromYaml) (deepCopy .Values.quorum) }}
 {{- $_ := set $spec "config" (include "dmq-kafka.strings" $spec.config | fromYaml) }}
@@ -59,10 +71,19 @@ config:
 {{- end }}
 
 {{- $hosts := list (include "dmq-kafka.host" .) }}
+{{- $external := .Values.external.host }}
+{{- if not .Values.tls.secretName }}
+{{- /* The operator issues the certificate for these. With the wildcard, scaling needs no new one. */}}
+{{- $full := printf "%s.%s" (first $hosts) ($spec.clusterDomain | default "cluster.local") }}
+{{- $hosts = concat $hosts (list $name (printf "%s.%s" $name .Release.Namespace) $full (printf "*.%s" $domain)) }}
+{{- $external = $external | default "{nodes}" }}
+{{- end }}
 {{- range $id := until (int .Values.replicas) }}
+{{- if $.Values.tls.secretName }}
 {{- $hosts = append $hosts (printf "%s-%d.%s" $name $id $domain) }}
+{{- end }}
 {{- if $.Values.external.enabled }}
-{{- $hosts = append $hosts (replace "{id}" (toString $id) $.Values.external.host) }}
+{{- $hosts = append $hosts (replace "{id}" (toString $id) $external) }}
 {{- end }}
 {{- end -}}
 
@@ -74,11 +95,11 @@ metadata:
   annotations:
     # The operator generates these, because a template would do so on every render.
     dmq.io/kafka-passwords: {{ $name }}-passwords
-    dmq.io/kafka-bootstrap: {{ include "dmq-kafka.protocol" . }}://{{ include "dmq-kafka.bootstrap" . }}
-    {{- if .Values.tls.replication }}
+    dmq.io/kafka-bootstrap: {{ $security.loginProtocol }}://{{ include "dmq-kafka.bootstrap" . }}
+    {{- if $security.replication }}
     dmq.io/kafka-replication-domain: {{ $domain }}
     {{- end }}
-    {{- with .Values.tls.secretName }}
+    {{- with $security.certificate }}
     dmq.io/kafka-certificate: {{ quote . }}
     dmq.io/kafka-certificate-hosts: {{ compact $hosts | uniq | join "," | quote }}
     {{- end }}

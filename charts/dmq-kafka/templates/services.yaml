@@ -1,4 +1,5 @@
 {{- $name := include "dmq-kafka.name" . -}}
+{{- $security := include "dmq-kafka.security" . | fromJson -}}
 # All Services include pods that are not Ready. A broker can lead partitions before it is Ready, and
 # only the operator can make it so.
 apiVersion: v1
@@ -12,6 +13,9 @@ spec:
     {{- include "dmq-kafka.selector" . | nindent 4 }}
   ports:
     - {name: client, port: 9092}
+    {{- if $security.secureListener }}
+    - {name: secure, port: 9093}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -26,6 +30,9 @@ spec:
   ports:
     - {name: internal, port: 9091}
     - {name: client, port: 9092}
+    {{- if $security.secureListener }}
+    - {name: secure, port: 9093}
+    {{- end }}
 {{- $external := .Values.external }}
 {{- range $id := until (ternary (int .Values.replicas) 0 $external.enabled) }}
 ---
@@ -48,4 +55,11 @@ spec:
       {{- if eq $external.type "NodePort" }}
       nodePort: {{ add $external.firstNodePort $id }}
       {{- end }}
+    {{- if $security.secureListener }}
+    - name: secure
+      port: 9095
+      {{- if eq $external.type "NodePort" }}
+      nodePort: {{ add (include "dmq-kafka.firstSecureNodePort" $) $id }}
+      {{- end }}
+    {{- end }}
 {{- end }}

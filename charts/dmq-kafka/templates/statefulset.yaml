@@ -1,4 +1,5 @@
 {{- $name := include "dmq-kafka.name" . -}}
+{{- $security := include "dmq-kafka.security" . | fromJson -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -8,6 +9,8 @@ metadata:
     # Tells apart several aliases of this chart in one release.
     dmq.io/chart: {{ .Chart.Name }}
     dmq.io/broker-revision: {{ include "dmq-kafka.revision" . | quote }}
+    # Where Helm cannot check a change of this, the operator does.
+    dmq.io/client-protocol: {{ $security.protocol }}
 spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ $name }}-brokers
@@ -27,7 +30,7 @@ spec:
       annotations:
         {{- include "dmq-kafka.strings" .Values.podAnnotations | indent 8 }}
         kubectl.kubernetes.io/default-container: kafka
-        {{- with .Values.tls.secretName }}
+        {{- with $security.certificate }}
         # Naming another Secret is an update that `kubectl dmq wait` must see at once.
         dmq.io/kafka-certificate: {{ quote . }}
         {{- end }}
@@ -62,6 +65,9 @@ spec:
         {{- with .Values.scram.tokenSecretName }}
         - {name: tokens, secret: {secretName: {{ quote . }}, defaultMode: 288, items: [{key: secret-key, path: secret-key}]}}
         {{- end }}
+        {{- with .Values.tls.clientCaSecretName }}
+        - {name: client-ca, secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}}
+        {{- end }}
         - name: pod
           downwardAPI:
             items:
@@ -92,6 +98,9 @@ spec:
           ports:
             - {name: internal, containerPort: 9091}
             - {name: client, containerPort: 9092}
+            {{- if $security.secureListener }}
+            - {name: secure, containerPort: 9093}
+            {{- end }}
             {{- if (.Values.metrics).enabled }}
             - {name: metrics, containerPort: 9404}
             {{- end }}
@@ -109,6 +118,9 @@ spec:
             {{- if .Values.scram.tokenSecretName }}
             - {name: tokens, mountPath: /etc/kafka/tokens}
             {{- end }}
+            {{- if .Values.tls.clientCaSecretName }}
+            - {name: client-ca, mountPath: /etc/kafka/client-ca}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -118,7 +130,7 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
-        {{- if .Values.tls.replication }}
+        {{- if $security.replication }}
         # This template is immutable, so Kubernetes rejects a change even where Helm cannot check it.
         annotations: {dmq.io/encrypted-replication: "true"}
         {{- end }}

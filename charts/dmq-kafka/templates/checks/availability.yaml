@@ -3,6 +3,7 @@ Rejects properties with which a restart stops writes, a broker cannot run, or no
 charts accepted most of them, so `uncheckedProperties` overrides each check. It renders nothing.
 */}}
 {{- $properties := include "dmq-kafka.strings" .Values.properties | fromYaml }}
+{{- $security := include "dmq-kafka.security" . | fromJson }}
 {{- $number := dict }}
 {{- range $key, $value := $properties }}
 {{- $_ := set $number $key (trim $value | atoi) }}
@@ -21,7 +22,7 @@ charts accepted most of them, so `uncheckedProperties` overrides each check. It 
 {{- /* A renewal restarts the brokers unattended, so Kafka's own topics must stay writable too. */}}
 {{- $topics := list "default" }}
 {{- $mode := (((.Values.quorum).kafka).tls).mode | default "" }}
-{{- if or .Values.tls.secretName (has $mode (list "CertManager" "Secrets")) }}
+{{- if or $security.certificate (has $mode (list "CertManager" "Secrets")) }}
 {{- $topics = concat $topics (list "offsets.topic" "transaction.state.log" "share.coordinator.state.topic") }}
 {{- end }}
 {{- range $topics }}
@@ -45,7 +46,7 @@ charts accepted most of them, so `uncheckedProperties` overrides each check. It 
 
 {{- /* Brokers mount the operator's copy of the Secret, which has no other keys. */}}
 {{- range $key, $value := $properties }}
-{{- if and $.Values.tls.secretName (hasPrefix "/etc/kafka/tls/" $value) (not (has (base $value) (list "tls.crt" "tls.key" "ca.crt"))) }}
+{{- if and $security.certificate (hasPrefix "/etc/kafka/tls/" $value) (not (has (base $value) (list "tls.crt" "tls.key" "ca.crt"))) }}
 {{- $_ := set $problems $key (printf "names %s, which brokers will not find, because that directory has only tls.crt, tls.key and ca.crt; mount the file elsewhere with extraVolumes and extraVolumeMounts" $value) }}
 {{- end }}
 {{- end }}

@@ -1,6 +1,8 @@
 {{- /* Rejects unsafe changes to a release. It renders nothing, so the output never depends on a lookup. */}}
 {{- $name := include "dmq-kafka.name" . }}
 {{- $ns := .Release.Namespace }}
+{{- $security := include "dmq-kafka.security" . | fromJson }}
+{{- $prefix := include "dmq-kafka.valuesPrefix" . }}
 
 {{- /* Helm would adopt the old quorum just before it disappears. */}}
 {{- if .Capabilities.APIVersions.Has "dmq.io/v1alpha1" }}
@@ -20,14 +22,24 @@
 {{- end }}
 {{- end }}
 
-{{- /* Kubernetes rewrites a quantity such as 1.5Gi, so sizes are compared in bytes. */}}
 {{- $set := lookup "apps/v1" "StatefulSet" $ns $name }}
+
+{{- /* Port 9092 may change its protocol only while its clients have another port, which both revisions have. */}}
+{{- $running := dig "spec" "template" "metadata" "annotations" "dmq.io/server-properties" "" $set }}
+{{- $map := regexFind "listener.security.protocol.map=.*" $running }}
+{{- $protocol := regexFind ",CLIENT:[A-Z_]+" $map | trimPrefix ",CLIENT:" }}
+{{- if and $protocol (ne $protocol $security.protocol) (not (and (contains ",SECURE:" $map) $security.secureListener)) }}
+{{- $keep := eq $protocol "SASL_SSL" | ternary "" (printf " and add --set %sinsecure=true" $prefix) }}
+{{- fail (printf "this upgrade would lock out the running clients, because it changes port 9092 from %s to %s. To keep that port as it is, keep the release's values%s. To change it, do that first, and then follow %s" $protocol $security.protocol $keep (include "dmq-kafka.securingGuide" .)) }}
+{{- end }}
+
+{{- /* Kubernetes rewrites a quantity such as 1.5Gi, so sizes are compared in bytes. */}}
 {{- $live := dig "spec" "replicas" 0 $set | int }}
 {{- range dig "spec" "volumeClaimTemplates" list $set }}
 {{- $size := .spec.resources.requests.storage }}
 {{- $growth := sub (include "dmq-kafka.bytes" $.Values.storage.size) (include "dmq-kafka.bytes" $size) }}
-{{- if ne (empty $.Values.tls.replication) (empty (dig "metadata" "annotations" "dmq.io/encrypted-replication" "" .)) }}
-{{- fail "tls.replication cannot be changed, because restarted brokers could not reach the others" }}
+{{- if ne (not $security.replication) (empty (dig "metadata" "annotations" "dmq.io/encrypted-replication" "" .)) }}
+{{- fail (printf "tls.replication cannot be changed, because restarted brokers could not reach the others. To keep it as it is, add --set %stls.replication=%t. See %s" $prefix (not $security.replication) (include "dmq-kafka.securingGuide" $)) }}
 {{- else if ne ($.Values.storage.className | default "") (.spec.storageClassName | default "") }}
 {{- fail "storage.className cannot be changed, because a volume cannot move to another StorageClass" }}
 {{- else if lt $growth 0 }}

@@ -1,7 +1,18 @@
 {{- /* Rejects values that are unsafe, or that would have no effect. It renders nothing. */}}
+{{- $security := include "dmq-kafka.security" . | fromJson }}
+{{- $prefix := include "dmq-kafka.valuesPrefix" . }}
+{{- if and .Values.tls.clientCaSecretName (or .Values.insecure $security.anonymous) }}
+{{- fail "tls.clientCaSecretName cannot be combined with insecure=true or scram.enabled=false, because admin logs in with SCRAM on port 9093" }}
+{{- end }}
+
+{{- /* `--reuse-values` brings this value along from a chart in which it was the default. */}}
+{{- if and $security.anonymous (not .Values.insecure) }}
+{{- fail (printf "scram.enabled is false, so any client could read, write and delete everything. To keep it that way, add --set %sinsecure=true. To secure a running release, do that first, and then follow %s" $prefix (include "dmq-kafka.securingGuide" .)) }}
+{{- end }}
+
 {{- $properties := .Files.Get "data/properties.yaml" | fromYaml }}
 {{- range $key, $value := .Values.properties }}
-{{- $isAuthorizer := and (eq $key "authorizer.class.name") $.Values.scram.enabled }}
+{{- $isAuthorizer := and (eq $key "authorizer.class.name") $security.users }}
 {{- if or (has $key $properties.owned) (hasPrefix "listener.name.internal." $key) $isAuthorizer }}
 {{- fail (printf "properties: %s is set by the chart" $key) }}
 {{- end }}
@@ -34,13 +45,17 @@
 {{- fail "quorum.config: kafka.listener-name is set by the chart" }}
 {{- end }}
 
-{{- if and .Values.scram.tokenSecretName (not .Values.scram.enabled) }}
+{{- if and .Values.scram.tokenSecretName (not $security.users) }}
 {{- fail "scram.tokenSecretName requires scram.enabled, because clients log in with a token by SCRAM" }}
 {{- end }}
 
 {{- with .Values.external }}
 {{- if and .enabled (eq .type "LoadBalancer") (not (contains "{id}" .host)) }}
 {{- fail "external.host must contain {id} with LoadBalancer, such as kafka-{id}.example.com" }}
+{{- end }}
+{{- $distance := sub (include "dmq-kafka.firstSecureNodePort" $) .firstNodePort }}
+{{- if and .enabled (eq .type "NodePort") $security.secureListener (lt (max $distance (sub 0 $distance)) (int64 $.Values.replicas)) }}
+{{- fail "external.firstSecureNodePort must differ from external.firstNodePort by at least the number of brokers" }}
 {{- end }}
 {{- end }}
 
