@@ -1,6 +1,7 @@
 //! `dmq-metadata dev` starts a quorum with one command, notices a killed node, and stops everything
 //! on Ctrl-C.
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use anyhow::ensure;
@@ -16,11 +17,16 @@ struct Dev {
 
 /// Starts `dev` on free ports, with three nodes and three fake brokers.
 fn start(dir: tempfile::TempDir) -> anyhow::Result<Dev> {
+    start_with(dir, &[])
+}
+
+fn start_with(dir: tempfile::TempDir, flags: &[&str]) -> anyhow::Result<Dev> {
     let rest_port = free_ports_in_a_row(3)?;
     let grpc_port = free_ports_in_a_row(3)?;
     let mut command = Command::new(server_binary()?);
     command
         .arg("dev")
+        .args(flags)
         .arg(format!("--data-dir={}", dir.path().join("dev").display()))
         .arg(format!("--rest-port={rest_port}"))
         .arg(format!("--grpc-port={grpc_port}"));
@@ -111,6 +117,32 @@ async fn suggested_dmqctl_commands_work_as_printed() -> anyhow::Result<()> {
         let has_worked = output.status.success() && printed.contains(expected);
         ensure!(has_worked, "{command}: {output:?}");
     }
+    dev.process.signal(Signal::INT)?;
+    dev.process.wait().await.map(drop)
+}
+
+#[tokio::test]
+#[ignore = "needs a server and PostgreSQL: cargo xtask test tour"]
+async fn postgres_is_reachable_only_through_the_private_socket() -> anyhow::Result<()> {
+    let dir = tempfile::TempDir::with_prefix("it's dev & ")?;
+    // Under root, the server runs as another user.
+    std::fs::set_permissions(&dir, std::fs::Permissions::from_mode(0o755))?;
+    let mut dev = start_with(dir, &["--postgres"])?;
+    let psql = wait_until("the suggested psql command lists the topics", async || {
+        dev.process.check()?;
+        let output = dev.process.output();
+        let Some(psql) = output.lines().find(|line| line.contains("psql '")) else {
+            return Ok(None);
+        };
+        let status = Command::new("sh").args(["-c", psql]).output()?.status;
+        Ok(status.success().then(|| psql.to_owned()))
+    })
+    .await?;
+    let show = psql.replace("-c 'TABLE topics'", "-Atc 'SHOW listen_addresses'");
+    let output = Command::new("sh").args(["-c", &show]).output()?;
+    ensure!(output.stdout == b"\n", "{output:?}");
+    let sockets = std::fs::metadata(dev.dir.path().join("dev/postgres"))?;
+    assert_eq!(sockets.permissions().mode() & 0o777, 0o700);
     dev.process.signal(Signal::INT)?;
     dev.process.wait().await.map(drop)
 }

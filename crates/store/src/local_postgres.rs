@@ -1,5 +1,5 @@
 //! Runs a local PostgreSQL server for development (`dev --postgres`) and tests. Do not use it in
-//! production: it trusts every client on the loopback interface.
+//! production: it trusts every client that can connect.
 
 mod binaries;
 mod error;
@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rustix::process::Signal;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use sqlx::{ConnectOptions, Connection};
@@ -34,6 +35,12 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The database superuser, regardless of which OS user runs the server.
 const SUPERUSER: &str = "postgres";
+/// What to escape in the path of the socket, so that it survives a URL and a shell's quotes.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'/')
+    .remove(b'.')
+    .remove(b'-')
+    .remove(b'_');
 
 /// A running server with its own data directory, Unix socket and loopback port. The server is
 /// stopped when this value is dropped, or when this process is killed.
@@ -65,14 +72,16 @@ impl PostgresServer {
     }
 
     /// Starts a server in `directory`, creating it if necessary. The data persists across runs.
+    /// The server listens only on its Unix socket, which `directory` hides from other users.
     ///
     /// # Errors
     /// See [`LocalPostgresError`].
     pub async fn start_in(directory: &Path) -> Result<Self, LocalPostgresError> {
-        Self::start_with(directory, &[]).await
+        Self::start_with(directory, &["listen_addresses="]).await
     }
 
-    /// Like [`Self::start_in`], with `settings` (`name=value`) that override the defaults.
+    /// Like [`Self::start_in`], with `settings` (`name=value`) that override the defaults. By
+    /// default, every local user can connect over loopback.
     ///
     /// # Errors
     /// See [`LocalPostgresError`].
@@ -90,14 +99,12 @@ impl PostgresServer {
 
     /// Returns the Unix socket URL of a database. The database does not have to exist yet.
     pub fn url(&self, database: &str) -> String {
-        let (directory, port) = (self.socket_directory(), self.port());
-        format!(
-            "postgres://{SUPERUSER}@localhost/{database}?host={}&port={port}",
-            directory.display()
-        )
+        let (directory, port) = (self.socket_directory().to_string_lossy(), self.port());
+        let directory = utf8_percent_encode(&directory, ESCAPED);
+        format!("postgres://{SUPERUSER}@localhost/{database}?host={directory}&port={port}")
     }
 
-    /// Returns the TCP URL of a database. The server listens on both IPv4 and IPv6 loopback.
+    /// Returns the TCP URL of a database. It does not work after [`Self::start_in`].
     pub fn tcp_url(&self, database: &str) -> String {
         format!(
             "postgres://{SUPERUSER}@127.0.0.1:{}/{database}?sslmode=disable",

@@ -158,6 +158,7 @@ pub(super) const SUITES: [Suite; 27] = [
             Need::Curl,
             Need::Jq,
             Need::Xtask,
+            Need::Postgres,
             Need::Openssl,
             Need::Systemd,
         ],

@@ -23,7 +23,7 @@ pub(super) async fn start(
     for node in &mut layout.nodes {
         node.store_url = Some(server.url(&format!("dmq_node_{}", node.id)));
     }
-    layout.database = Some(server.tcp_url("dmq_node_1"));
+    layout.database = Some(server.url("dmq_node_1"));
     Ok(Some(server))
 }
 
