@@ -27,6 +27,8 @@ fn run(command: &[&str], file: &Path, root: &Path) -> anyhow::Result<(i32, Strin
     server.arg(flag("dmq.kraft.raft.log-dir", "log"));
     server.env("DMQ_KRAFT_POD_INDEX", "0");
     if command.contains(&"serve") {
+        // The pod's security settings are in its environment, not in the file.
+        server.env("DMQ_INSECURE", "true");
         std::fs::write(root.join("token"), "secret")?;
         server.arg(flag("auth.admin-token-file", "token"));
         let text = std::fs::read_to_string(file)?;

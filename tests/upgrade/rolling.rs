@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 use dmq_api::rest::health::{QuorumHealth, QuorumStatus};
 use dmq_harness::kafka::LogReader;
 use dmq_harness::local::{
-    Load, Process, Quorum, QuorumOptions, finish_and_check, start_fake_brokers, wait_until,
+    Load, Node, Process, Quorum, QuorumOptions, finish_and_check, start_fake_brokers, wait_until,
 };
 use dmq_harness::terminal::Shell;
 use serde_json::json;
@@ -57,6 +57,49 @@ tests_of!(release_4, 4);
 tests_of!(release_5, 5);
 tests_of!(release_6, 6);
 tests_of!(release_7, 7);
+
+/// An open quorum of 0.6.0 on all addresses. The first attempt forgets the upgrade step.
+#[tokio::test]
+#[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
+async fn open_quorum_is_upgraded_only_once_it_is_marked_insecure() -> anyhow::Result<()> {
+    let old = Release::new(7)?;
+    let (mut quorum, load) = start_with(&old, &[("server.host", "0.0.0.0")]).await?;
+    let directory = quorum.data_directory(1);
+    let node = quorum.node(1)?;
+    node.stop().await?;
+    let listing = format!(
+        "find {} -type f -exec cksum {{}} + | sort",
+        directory.display()
+    );
+    let shell = Shell::new("")?;
+    let before = shell.out(&listing)?;
+    node.set_program(None);
+    node.start()?;
+    assert_eq!(node.wait_for_exit().await?.code(), Some(2));
+    assert!(node.log().contains("DMQ_INSECURE=true"));
+    assert!(!before.is_empty() && shell.out(&listing)? == before);
+
+    quorum.nodes().iter_mut().for_each(Node::allow_open_ports);
+    let node = quorum.node(1)?;
+    node.set_program(Some(&old.server));
+    node.start()?;
+    node.wait_until_ready().await?;
+    for (id, named) in [
+        (1, "node 1 for"),
+        (2, "nodes 1, 2 for"),
+        (3, "nodes 1, 2, 3 for"),
+    ] {
+        restart(&mut quorum, id, None, &load).await?;
+        transfer_leadership(&mut quorum, 1, &load).await?;
+        let rest = quorum.rest(3)?;
+        wait_until("the verdict names the upgraded nodes", async || {
+            let health = rest.get("/health").await?;
+            Ok((health.json["healthy"] == true && health.text.contains(named)).then_some(()))
+        })
+        .await?;
+    }
+    finish_and_check(&mut quorum, load).await
+}
 
 struct Release {
     number: u8,
@@ -370,9 +413,16 @@ async fn degraded_node(old: &Release) -> anyhow::Result<(Quorum, Shell)> {
 
 /// Starts three nodes of the old release, under load.
 async fn start(old: &Release) -> anyhow::Result<(Quorum, Load)> {
+    start_with(old, &[]).await
+}
+
+async fn start_with(old: &Release, settings: &[(&str, &str)]) -> anyhow::Result<(Quorum, Load)> {
     let mut quorum = Quorum::prepare_purging().await?;
     for node in quorum.nodes() {
         node.set_program(Some(&old.server));
+        for (key, value) in settings {
+            node.set(key, value);
+        }
         if old.has_level_6 {
             node.enable_kafka()?;
             node.set("kafka.super-users", "User:ANONYMOUS");

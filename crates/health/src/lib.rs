@@ -8,6 +8,7 @@ mod elections;
 mod lagging_replicas;
 mod log_directories;
 mod lowerings;
+mod open_ports;
 pub mod quorum;
 mod sick_brokers;
 mod stale_brokers;
@@ -35,6 +36,7 @@ pub use self::elections::{
 };
 pub use self::log_directories::list as log_directories;
 pub use self::lowerings::warnings as lowering_warnings;
+pub use self::open_ports::OpenPort;
 use self::quorum::QuorumAssessment;
 pub use self::unfinished::Shortfall;
 use self::wording::Wording;
@@ -87,6 +89,7 @@ pub fn assess_brokers(seen: &HealthObservations<'_>) -> BrokerHealth {
     health
         .warnings
         .extend(unfinished::warnings(seen.jobs, now_ms));
+    health.warnings.extend(open_ports::of_brokers(image));
     health
 }
 

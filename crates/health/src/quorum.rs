@@ -9,6 +9,7 @@ use dmq_metadata::{MemberId, NodeId};
 use dmq_replica::{HeldBroker, Status};
 use dmq_settings::quorum::{DISK_PERCENT_MAX, MemberState, failures_tolerated, majority};
 
+use crate::open_ports::{self, OpenPort};
 use crate::wording::{Wording, named};
 
 /// What a node knows about a member, beyond its own status.
@@ -23,6 +24,8 @@ pub struct MemberObservation<'a> {
     pub database_warnings: &'a [String],
     /// The fingerprint of its key for delegation tokens, if it has recently reported one.
     pub token_key: Option<u32>,
+    /// What it has recently reported as open to other machines.
+    pub open_ports: &'a [OpenPort],
 }
 
 /// The verdict on the quorum. Its released type has only the messages of the findings.
@@ -174,7 +177,8 @@ fn describe(
         members: members.iter().map(member).collect(),
     };
     let warnings = members.iter().flat_map(warnings);
-    let warnings = warnings.chain(crate::tokens::of_members(members)).collect();
+    let warnings = warnings.chain(crate::tokens::of_members(members));
+    let warnings = warnings.chain(open_ports::of_members(members)).collect();
     QuorumAssessment {
         verdict,
         findings,

@@ -435,7 +435,8 @@ mod tests {
 
     #[test]
     fn list_of_flags_is_up_to_date() {
-        // A name with a dot is a configuration key.
-        dmq_golden::check_commands(&Cli::command(), |name| !name.contains('.'));
+        // The configuration keys have a page of their own.
+        let is_key = |name: &str| SETTINGS.iter().any(|key| key.path == name);
+        dmq_golden::check_commands(&Cli::command(), |name| !is_key(name));
     }
 }

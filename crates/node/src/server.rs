@@ -5,7 +5,7 @@ pub(crate) mod data;
 mod file_alarms;
 mod housekeeping;
 pub mod lifecycle;
-mod open_ports;
+pub(crate) mod open_ports;
 mod ports;
 mod preflight;
 pub mod runtimes;
@@ -72,7 +72,7 @@ pub async fn serve(
     let java = java.map_err(|error| Failure::new(Exit::Usage, error))?;
     let tokens = (config.kafka.as_ref()).map_or(Ok(None), |kafka| kafka.tokens.load());
     let tokens = tokens.map_err(|error| Failure::new(Exit::Usage, error))?;
-    open_ports::warn(&config);
+    open_ports::check(&config)?;
     preflight::warn_without_ca_file(&config, &accounts);
     let ports = Ports::bind(&config)?;
     let recovered = tokio::select! {

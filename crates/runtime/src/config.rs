@@ -13,6 +13,7 @@ mod log_level;
 mod memory;
 mod memory_limit;
 mod node_id;
+mod open_ports;
 mod secret_file;
 mod sources;
 mod tls;
@@ -29,6 +30,7 @@ use dmq_metadata::{ClusterId, NodeId};
 
 pub use bind::Bind;
 pub use brokers::{BrokerLogin, BrokerTls, BrokersConfig};
+pub use dmq_health::OpenPort;
 pub use environment::{Ignored, ignored_variables};
 pub use error::{ConfigError, Origin};
 pub use file_watcher::Reloads;
@@ -79,6 +81,8 @@ pub struct Config {
     pub java: Option<JavaConfig>,
     /// The listener for Apache Kafka brokers, or `None` unless `kafka.port` is set.
     pub kafka: Option<KafkaConfig>,
+    /// Whether the node may start with [open ports](Self::open_ports).
+    pub insecure: bool,
     /// File with the admin tokens. Without it, admin routes accept only loopback clients.
     pub admin_token_file: Option<PathBuf>,
     /// Accounts and their roles (`auth.file`). Without it, all non-admin routes are open to any
@@ -207,6 +211,14 @@ impl Config {
     /// Returns this node's data directory.
     pub fn node_dir(&self) -> PathBuf {
         node_dir(&self.raft.log_dir, self.node_id)
+    }
+
+    /// Returns the hosts under which the configuration expects clients to reach the quorum.
+    pub fn hosts(&self) -> Vec<String> {
+        let url = self.server.advertised_url.parse::<http::Uri>().ok();
+        let advertised = url.as_ref().and_then(http::Uri::host);
+        let nodes = self.nodes.iter().map(|node| node.host.as_str());
+        nodes.chain(advertised).map(str::to_owned).collect()
     }
 
     /// Whether other machines can reach the node.

@@ -63,10 +63,11 @@ impl Controller {
         tokens: Option<TokenPolicy>,
     ) -> Self {
         let brokers = BrokerClient::new(config.brokers(), &handle);
+        let token_key = tokens.as_ref().map(|tokens| tokens.key.fingerprint());
         Self {
             jobs: Arc::new(JobRunner::new(handle.clone(), brokers.clone())),
             handle,
-            health: Arc::new(Health::new(tokens.as_ref().map(|it| it.key.fingerprint()))),
+            health: Arc::new(Health::new(token_key, config.open_ports())),
             brokers,
             activity: Arc::default(),
             driver,

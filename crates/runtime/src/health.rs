@@ -17,6 +17,7 @@ use dmq_api::peer::{HealthRequest, MemberDetails};
 use dmq_api::rest::health::{ExplainedEvents, QuorumHealth};
 use dmq_api::rest::quorum::DiskResponse;
 pub use dmq_controller::stalls::{Finding, Obstacle, Symptom};
+use dmq_health::OpenPort;
 use dmq_health::quorum::{MissingVerdict, QuorumAssessment};
 use dmq_health::tokens::BrokerKeys;
 use dmq_metadata::events::EntryActions;
@@ -60,6 +61,7 @@ pub struct Health {
     pub configs_denied: watch::Sender<BTreeSet<BrokerId>>,
     /// The fingerprint of this node's secret key for delegation tokens.
     token_key: Option<u32>,
+    open_ports: Vec<OpenPort>,
     observations: Mutex<Observations>,
     /// The latest count of partition states. The lock allows one scan at a time.
     states: Arc<tokio::sync::Mutex<Option<(LogIndex, StateCounts)>>>,
@@ -84,9 +86,10 @@ struct PollResult {
 }
 
 impl Health {
-    pub fn new(token_key: Option<u32>) -> Self {
+    pub fn new(token_key: Option<u32>, open_ports: Vec<OpenPort>) -> Self {
         Self {
             token_key,
+            open_ports,
             ..Self::default()
         }
     }
@@ -206,6 +209,7 @@ impl Health {
             details,
             database_warnings: self.database_warnings.borrow().clone(),
             token_key: self.token_key,
+            open_ports: self.open_ports.clone(),
         }
     }
 

@@ -169,3 +169,22 @@ fn import_lists_the_blockers_of_the_file_and_of_the_log_together() -> anyhow::Re
     fs::write(dir.join("c.properties"), "#".repeat((1 << 20) + 1))?;
     fails("c0", 2, &["larger than"])
 }
+
+#[test]
+#[ignore = "needs the server binary: cargo xtask test process"]
+fn import_reports_the_open_ports_that_would_keep_a_node_from_starting() -> anyhow::Result<()> {
+    let temporary = tempfile::tempdir()?;
+    let dir = temporary.path();
+    let import = format!("{IMPORT} {MINIMUM} c0");
+    prepare(dir, 9093, "")?;
+    let printed = expect(dir, &format!("{import} --dry-run"), 0, &[])?;
+    ensure!(!printed.contains("insecure"), "{printed}");
+
+    let plaintext = "controller.quorum.voters=0@controller.test:9093\n\
+                     listener.security.protocol.map=CONTROLLER:PLAINTEXT";
+    prepare(dir, 9093, plaintext)?;
+    let parts = ["the Kafka port", "the peer port", "`insecure: true`"];
+    let printed = expect(dir, &import, 0, &parts)?;
+    ensure!(printed.contains("before you stop the KRaft controllers"));
+    expect(dir, "serve --config=node.yaml", 2, &parts).map(drop)
+}

@@ -39,14 +39,6 @@ pub(super) fn translate(translator: &mut Translator<'_>, listener: &str) {
         sasl(translator, listener);
     }
     authorizer(translator);
-    if !translator.features.is_empty() {
-        translator.report(
-            "warning: these settings secure only the Kafka listener. Unlike a KRaft controller, a \
-             node also has a REST port and a peer port, through which anyone who reaches them can \
-             change the metadata; enable accounts and TLS before the switch, see \
-             docs/guides/secure.md",
-        );
-    }
 }
 
 pub(super) fn protocol(

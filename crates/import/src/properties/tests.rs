@@ -359,7 +359,7 @@ fn report_warns_of_what_the_nodes_expose_or_hide() {
     }
     let pem = "ssl.keystore.type=PEM\nssl.keystore.location=/a.pem";
     let report = case.report(&format!("{TLS}{pem}"));
-    assert_has(&report, &["a REST port", "make /a.pem readable"], &[]);
+    assert_has(&report, &["make /a.pem readable"], &[]);
 }
 
 #[test]

@@ -34,6 +34,7 @@ fn observe<'a>(status: &'a PublishedStatus, details: &'a Details) -> Vec<MemberO
             .get(&id)
             .map_or(&[], |report| &report.database_warnings),
         token_key: details.get(&id).and_then(|report| report.token_key),
+        open_ports: details.get(&id).map_or(&[], |report| &report.open_ports),
     };
     status.members().map(member).collect()
 }

@@ -6,8 +6,9 @@ use std::net::IpAddr;
 use dmq_api::peer::MemberDetails;
 use dmq_api::rest::broker_health::BrokerProblem;
 use dmq_api::rest::health::QuorumHealth;
+use dmq_health::OpenPort;
 use serde::{Deserialize, Serialize};
-use tonic::metadata::MetadataMap;
+use tonic::metadata::{MetadataMap, MetadataValue};
 
 /// The gRPC metadata with a member's database warnings. [`MemberDetails`] is a released type, and
 /// so cannot get a field for them.
@@ -15,6 +16,8 @@ const DATABASE_WARNING: &str = "dmq-database-warning";
 const DATABASE_WARNINGS_MAX: usize = 4;
 /// The gRPC metadata with the fingerprint of a member's key for delegation tokens.
 const TOKEN_KEY: &str = "dmq-token-key";
+/// The gRPC metadata with the name of each of a member's open ports.
+const OPEN_PORT: &str = "dmq-open-port";
 
 /// What a member reports about itself.
 #[derive(Clone, Debug, Default)]
@@ -22,14 +25,18 @@ pub struct SelfReport {
     pub(super) details: MemberDetails,
     pub(super) database_warnings: Vec<String>,
     pub(super) token_key: Option<u32>,
+    pub(super) open_ports: Vec<OpenPort>,
 }
 
 impl SelfReport {
     pub fn received(details: MemberDetails, metadata: &MetadataMap) -> Self {
         let warnings = metadata.get_all(DATABASE_WARNING).iter();
         let warnings = warnings.filter_map(|warning| warning.to_str().ok().map(str::to_owned));
+        let open = metadata.get_all(OPEN_PORT);
+        let is_open = |port: &OpenPort| open.iter().any(|name| name == port.name());
         Self {
             details,
+            open_ports: OpenPort::ALL.into_iter().filter(is_open).collect(),
             database_warnings: warnings.take(DATABASE_WARNINGS_MAX).collect(),
             token_key: (metadata.get(TOKEN_KEY)).and_then(|it| it.to_str().ok()?.parse().ok()),
         }
@@ -43,6 +50,9 @@ impl SelfReport {
         }
         if let Some(fingerprint) = self.token_key {
             metadata.insert(TOKEN_KEY, fingerprint.into());
+        }
+        for port in &self.open_ports {
+            metadata.append(OPEN_PORT, MetadataValue::from_static(port.name()));
         }
         metadata
     }

@@ -90,6 +90,7 @@ impl Node {
         if let Some(place) = place {
             self.host.clone_from(&place.host);
             self.entry.clone_from(&place.entry);
+            self.allow_open_ports();
         }
         self
     }
@@ -187,6 +188,11 @@ impl Node {
     /// Omits `--bootstrap` on subsequent starts, so that the node can only join an existing quorum.
     pub fn without_bootstrap(&mut self) {
         self.arguments.retain(|argument| argument != "--bootstrap");
+    }
+
+    /// Lets the node start with open ports. Unlike a flag, the variable suits every release.
+    pub fn allow_open_ports(&mut self) {
+        self.set_environment("DMQ_INSECURE", "true");
     }
 
     /// Sets an environment variable for subsequent starts.

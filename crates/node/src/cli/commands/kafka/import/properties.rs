@@ -13,6 +13,7 @@ use dmq_runtime::exit::{Exit, Failure};
 use super::ImportArgs;
 use crate::cli::commands::kafka::{PRIVATE_MODE, TEXT_BYTES_MAX, write_file};
 use crate::cli::commands::print;
+use crate::server::open_ports;
 
 /// Stands for `--node-config` in a report without it.
 const USUAL_PATH: &str = "/etc/dmq-metadata/quorum.yaml";
@@ -32,6 +33,8 @@ pub(super) struct Settings {
     pub(super) translation: Translation,
     /// The absolute path of `--node-config`.
     output: Option<PathBuf>,
+    /// Why the nodes do not start until the user secures their ports, or accepts that they are open.
+    open_ports: Option<String>,
 }
 
 impl Settings {
@@ -58,9 +61,9 @@ impl Settings {
             node_config: output.as_deref().unwrap_or(Path::new(USUAL_PATH)),
         };
         let mut translation = translate(file, &request);
-        if let Some(yaml) = translation.node_config()
-            && let Err(error) = config::of_text("translated from --properties", &yaml)
-        {
+        let yaml = translation.node_config();
+        let config = yaml.map(|yaml| config::of_text("translated from --properties", &yaml));
+        if let Some(Err(error)) = &config {
             let blocker = format!(
                 "a node would not start: {error}; import a copy of the file in which the matching \
                  key is corrected"
@@ -78,6 +81,7 @@ impl Settings {
         Ok(Self {
             translation,
             output,
+            open_ports: config.and_then(|config| open_ports::objection(&config.ok()?)),
         })
     }
 
@@ -86,7 +90,13 @@ impl Settings {
             Some(_) => "the controller's properties:",
             None => "the controller's properties (--node-config writes the node configuration):",
         };
-        format!("{heading}\n{}", self.translation.report())
+        let open_ports = self.open_ports.as_ref().map_or_default(|reason| {
+            format!(
+                "\nto do, before you stop the KRaft controllers: a node does not start with this \
+                 configuration, because {reason}"
+            )
+        });
+        format!("{heading}\n{}{open_ports}", self.translation.report())
     }
 
     /// Each line starts with a line break, so that the list can follow a heading.
