@@ -3,8 +3,9 @@
 //! no token file), and all other endpoints are open.
 
 pub(crate) mod admission;
+mod sites;
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -13,15 +14,18 @@ use dmq_api::files::tokens::{self, TokenFile};
 use dmq_api::rest::header::{FORWARDED_BY, FORWARDED_FOR};
 use dmq_metadata::Principal;
 use dmq_runtime::accounts::{Accounts, RateLimit, TokenAttempt};
-use http::HeaderMap;
-use http::header::{AUTHORIZATION, ORIGIN};
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, Request};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
+
+pub use self::sites::Sites;
 
 /// Authenticates and authorises requests for all endpoints.
 pub struct Gate {
     admins: AdminAuth,
     accounts: Accounts,
+    sites: Sites,
     pub(crate) rate_limit: RateLimit,
 }
 
@@ -110,12 +114,23 @@ impl Caller {
 }
 
 impl Gate {
-    pub fn new(admins: AdminAuth, accounts: Accounts, rate_limit: RateLimit) -> Self {
+    pub fn new(admins: AdminAuth, accounts: Accounts, sites: Sites, rate_limit: RateLimit) -> Self {
         Self {
             admins,
             accounts,
+            sites,
             rate_limit,
         }
+    }
+
+    /// Rejects a request that a foreign web page may have sent, whatever its route.
+    pub(crate) fn check_site<B>(
+        &self,
+        request: &Request<B>,
+        peer: SocketAddr,
+    ) -> Result<(), AuthError> {
+        let relies_on_loopback = is_loopback(peer) && !self.has_accounts();
+        self.sites.check(request, relies_on_loopback)
     }
 
     /// Returns the fingerprint of the loaded accounts file.
@@ -182,6 +197,10 @@ impl Gate {
             presented.peer.filter(|_| presented.trusts_loopback),
         );
         if !self.accounts.is_enabled() {
+            // An insecure node lets other hosts through, but must not take them for the admin.
+            if self.admins.token_file.is_none() && peer.is_some_and(is_loopback) {
+                self.sites.require_known_host(headers)?;
+            }
             return self.admins.admit(headers, peer).await.map(Caller::admin);
         }
         let Some(token) = bearer(headers) else {
@@ -244,7 +263,7 @@ impl AdminAuth {
     ) -> Result<Principal, AuthError> {
         match &self.token_file {
             Some(file) => check_token(headers, &read_tokens(file).await?)?,
-            None => check_loopback(headers, peer)?,
+            None => check_loopback(peer)?,
         }
         Principal::parse("admin").map_err(|error| AuthError::Forbidden(error.message))
     }
@@ -297,34 +316,16 @@ pub(crate) fn bearer(headers: &HeaderMap) -> Option<&[u8]> {
     (scheme.eq_ignore_ascii_case(b"Bearer ") && !token.is_empty()).then_some(token)
 }
 
-fn check_loopback(headers: &HeaderMap, peer: Option<SocketAddr>) -> Result<(), AuthError> {
-    if !peer.is_some_and(|peer| peer.ip().to_canonical().is_loopback()) {
-        let detail =
-            "this endpoint only accepts loopback clients unless auth.admin-token-file is set";
-        return Err(AuthError::Forbidden(detail.to_owned()));
+fn check_loopback(peer: Option<SocketAddr>) -> Result<(), AuthError> {
+    if peer.is_some_and(is_loopback) {
+        return Ok(());
     }
-    // Check `Origin` to prevent CSRF. Otherwise a remote site could reach the quorum through a
-    // browser running on the same machine.
-    match headers.get(ORIGIN) {
-        Some(origin) if !is_loopback_origin(origin.as_bytes()) => Err(AuthError::Forbidden(
-            "cross-origin requests are not allowed on this endpoint".to_owned(),
-        )),
-        _ => Ok(()),
-    }
+    let detail = "this endpoint only accepts loopback clients unless auth.admin-token-file is set";
+    Err(AuthError::Forbidden(detail.to_owned()))
 }
 
-fn is_loopback_origin(origin: &[u8]) -> bool {
-    let host = std::str::from_utf8(origin)
-        .ok()
-        .and_then(|text| text.parse::<http::Uri>().ok());
-    let Some(host) = host.as_ref().and_then(http::Uri::host) else {
-        return false;
-    };
-    let address = host
-        .trim_start_matches('[')
-        .trim_end_matches(']')
-        .parse::<IpAddr>();
-    host == "localhost" || address.is_ok_and(|address| address.is_loopback())
+fn is_loopback(peer: SocketAddr) -> bool {
+    peer.ip().to_canonical().is_loopback()
 }
 
 #[cfg(test)]
@@ -364,32 +365,6 @@ mod tests {
         ] {
             let denied = auth.admit(&HeaderMap::new(), other).await.unwrap_err();
             assert!(matches!(denied, AuthError::Forbidden(_)), "{other:?}");
-        }
-    }
-
-    #[tokio::test]
-    async fn cross_origin_request_is_denied_on_loopback() {
-        let auth = AdminAuth::new(None);
-        let local = Some(peer("127.0.0.1:9"));
-        for page in [
-            "http://evil.example",
-            "null",
-            "http://localhost.evil.example:8080",
-        ] {
-            assert!(
-                auth.admit(&with(ORIGIN, page), local).await.is_err(),
-                "{page}"
-            );
-        }
-        for page in [
-            "http://localhost:8080",
-            "http://127.0.0.1",
-            "http://[::1]:8080",
-        ] {
-            assert!(
-                auth.admit(&with(ORIGIN, page), local).await.is_ok(),
-                "{page}"
-            );
         }
     }
 

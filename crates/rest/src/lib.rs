@@ -43,7 +43,7 @@ use dmq_runtime::net::rejection_log::RejectionLog;
 use dmq_runtime::tls::NodeTls;
 use tokio::sync::watch;
 
-use self::auth::{AdminAuth, Gate};
+use self::auth::{AdminAuth, Gate, Sites};
 use self::http::forward::Forwarder;
 pub use self::http::forward::Forwarding;
 pub use self::java::Java;
@@ -69,6 +69,7 @@ pub struct Settings {
     /// See [`AdminAuth::new`].
     pub admin_token_file: Option<PathBuf>,
     pub accounts: Accounts,
+    pub sites: Sites,
     /// Records failed reloads of the accounts file and the Java config files.
     pub reloads: Reloads,
     /// Support for Java brokers and clients, if enabled.
@@ -139,7 +140,12 @@ impl Rest {
         }
         let disk = routes::disk::follow(settings.directory, health.disk.clone());
         let admins = AdminAuth::new(settings.admin_token_file);
-        let gate = Gate::new(admins, settings.accounts, settings.rate_limit);
+        let gate = Gate::new(
+            admins,
+            settings.accounts,
+            settings.sites,
+            settings.rate_limit,
+        );
         Self {
             app: App(Arc::new(AppParts {
                 jobs,
@@ -205,7 +211,7 @@ impl Rest {
             rejections: Arc::new(RejectionLog::new(name)),
             router: router::router(self.app.clone(), surface),
             surface,
-            handle: self.app.handle.clone(),
+            app: self.app.clone(),
             idle_timeout: self.idle_timeout,
             open: Arc::clone(&self.connections),
         };

@@ -118,6 +118,7 @@ async fn served(
     let settings = Settings {
         admin_token_file: None,
         accounts: dmq_runtime::accounts::Accounts::default(),
+        sites: dmq_rest::auth::Sites::default(),
         reloads: dmq_runtime::config::Reloads::default(),
         rate_limit: dmq_runtime::accounts::RateLimit::new(20),
         kafka: None,
@@ -154,7 +155,7 @@ async fn served(
 async fn start_request(address: &str, query: &str, headers: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request = format!(
-        "GET /api/v1/metadata/cluster{query} HTTP/1.1\r\nhost: a\r\nconnection: close\r\n{headers}\r\n"
+        "GET /api/v1/metadata/cluster{query} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{headers}\r\n"
     );
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut first = [0; 15];

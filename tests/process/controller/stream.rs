@@ -251,7 +251,8 @@ mod crowd {
         let (pid, port) = (quorum.node(1)?.pid()?, quorum.node(1)?.rest_port);
         let alone = memory(pid, "VmRSS")?;
 
-        let request = format!("GET {PREFIX}/changes?follow=true HTTP/1.1\r\nhost: test\r\n\r\n");
+        let request =
+            format!("GET {PREFIX}/changes?follow=true HTTP/1.1\r\nhost: localhost\r\n\r\n");
         for first in (0..READERS).step_by(BATCH) {
             for _ in 0..BATCH {
                 let mut stream = TcpStream::connect(("127.0.0.1", port)).await?;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use dmq_rest::auth::Sites;
 use dmq_rest::{Java, Rest, Surface};
 use dmq_runtime::accounts::{Accounts, PlainUsers, RateLimit};
 use dmq_runtime::config::{Config, KafkaConfig};
@@ -48,6 +49,7 @@ impl Servers {
         let settings = dmq_rest::Settings {
             admin_token_file: config.admin_token_file.clone(),
             accounts: users.accounts.clone(),
+            sites: Sites::new(config.hosts(), config.insecure),
             reloads: components.reloads.clone(),
             java: users.java,
             rate_limit: rate_limit.clone(),

@@ -28,14 +28,7 @@ pub(crate) async fn admit(
     if needed == Role::Admin {
         log(parts, &admitted);
     }
-    let caller = admitted.map_err(|error| {
-        let code = match error {
-            AuthError::Unauthenticated(_) => Code::Unauthenticated,
-            AuthError::Forbidden(_) => Code::Forbidden,
-            AuthError::TooManyWrongTokens => Code::TooManyWrongTokens,
-        };
-        ApiError::new(code, error.to_string())
-    })?;
+    let caller = admitted?;
     if let Some(activity) = parts.extensions.get::<Arc<Activity>>() {
         activity.protect();
     }
@@ -128,6 +121,17 @@ fn log(parts: &Parts, admitted: &Result<Caller, AuthError>) {
         }
         Err(AuthError::TooManyWrongTokens) => {}
         Err(error) => tracing::warn!(%method, path, ?peer, %error, "admin request denied"),
+    }
+}
+
+impl From<AuthError> for ApiError {
+    fn from(error: AuthError) -> Self {
+        let code = match error {
+            AuthError::Unauthenticated(_) => Code::Unauthenticated,
+            AuthError::Forbidden(_) => Code::Forbidden,
+            AuthError::TooManyWrongTokens => Code::TooManyWrongTokens,
+        };
+        Self::new(code, error.to_string())
     }
 }
 

@@ -1,4 +1,4 @@
-//! Forwards requests unchanged to the REST API of another node and relays the responses.
+//! Forwards requests to the REST API of another node and relays the responses.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -202,6 +202,9 @@ fn outgoing_request(
     *sent.version_mut() = Version::HTTP_11;
     *sent.headers_mut() = request.parts.headers.clone();
     drop_hop_by_hop(sent.headers_mut());
+    // This node has checked both, and the other may not know the host that the client named.
+    sent.headers_mut().remove(header::HOST);
+    sent.headers_mut().remove(header::ORIGIN);
     sent.headers_mut().insert(FORWARDED_BY, by.0.into());
     Some(sent)
 }
@@ -236,9 +239,10 @@ mod tests {
     }
 
     #[test]
-    fn forwarding_preserves_the_request_except_hop_by_hop_headers() {
+    fn forwarding_preserves_the_request_except_headers_for_this_node() {
         let request = buffered(&[
             ("host", "meta"),
+            ("origin", "http://meta"),
             ("authorization", "Bearer t"),
             ("connection", "keep-alive, X-Mine"),
             ("x-mine", "1"),
@@ -255,11 +259,7 @@ mod tests {
             .map(|(name, value)| (name.as_str(), value.as_bytes()))
             .collect();
         headers.sort_unstable();
-        let expected: [(&str, &[u8]); 3] = [
-            ("authorization", b"Bearer t"),
-            ("host", b"meta"),
-            (FORWARDED_BY, b"2"),
-        ];
+        let expected: [(&str, &[u8]); 2] = [("authorization", b"Bearer t"), (FORWARDED_BY, b"2")];
         assert_eq!(headers, expected);
     }
 

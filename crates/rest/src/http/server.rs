@@ -36,6 +36,7 @@ use super::parse_errors::ProblemStream;
 use crate::Surface;
 use crate::auth::PeerAddr;
 use crate::error::ApiError;
+use crate::state::App;
 
 /// Maximum concurrent connections. Beyond this, a new connection evicts an existing one. At 16 KiB
 /// each, they use at most 256 MiB.
@@ -82,7 +83,7 @@ pub(crate) fn connections_max(surface: Surface, open_files: u64, shared: bool) -
 pub(crate) struct Shared {
     pub(crate) router: Router,
     pub(crate) surface: Surface,
-    pub(crate) handle: Handle,
+    pub(crate) app: App,
     /// Timeout for idle connections and for reading request headers. Hyper uses one timer for both,
     /// which runs from the end of one request to the last header of the next. At the connection
     /// limit, idle and slow clients are evicted sooner.
@@ -185,7 +186,7 @@ async fn connection(
         }
         let (close_policy, handling) = (
             Arc::clone(&close_policy),
-            respond(shared.router.clone(), peer, request),
+            respond(shared.router.clone(), shared.app.clone(), peer, request),
         );
         async move {
             let response = handling.await;
@@ -233,9 +234,9 @@ struct ClosePolicy {
 impl ClosePolicy {
     fn new(shared: &Shared) -> Self {
         Self {
-            handle: shared.handle.clone(),
+            handle: shared.app.handle.clone(),
             surface: shared.surface,
-            led: AtomicBool::new(shared.handle.status().is_leader()),
+            led: AtomicBool::new(shared.app.handle.status().is_leader()),
         }
     }
 
@@ -255,6 +256,7 @@ impl ClosePolicy {
 /// process.
 async fn respond(
     router: Router,
+    app: App,
     peer: SocketAddr,
     mut request: Request<Incoming>,
 ) -> Result<Response, Infallible> {
@@ -262,6 +264,9 @@ async fn respond(
         // Do not accept further requests on a connection that exceeded the limits.
         let close = HeaderValue::from_static("close");
         return Ok(error.with_header("connection", close).into_response());
+    }
+    if let Err(error) = app.gate.check_site(&request, peer) {
+        return Ok(ApiError::from(error).into_response());
     }
     request.extensions_mut().insert(PeerAddr(peer));
     let (method, uri) = (request.method().clone(), request.uri().clone());

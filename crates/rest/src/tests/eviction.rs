@@ -35,7 +35,7 @@ async fn small_port(server: &TestServer) -> (String, watch::Sender<bool>) {
     let shared = Shared {
         router: router(app.clone(), Surface::Full),
         surface: Surface::Full,
-        handle: app.handle.clone(),
+        app: app.clone(),
         idle_timeout: server.rest.idle_timeout,
         tls: app.tls.server.clone(),
         rejections: Arc::new(RejectionLog::new("the REST port")),

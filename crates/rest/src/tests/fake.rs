@@ -477,6 +477,7 @@ impl TestServer {
         let mut settings = Settings {
             admin_token_file: None,
             accounts: Accounts::default(),
+            sites: crate::auth::Sites::new(vec!["a".to_owned()], false),
             reloads: dmq_runtime::config::Reloads::default(),
             java: None,
             rate_limit: RateLimit::new(u64::MAX),
