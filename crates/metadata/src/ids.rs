@@ -169,6 +169,10 @@ impl FeatureLevel {
     pub const REMOVAL_OFFSETS: Self = Self(11);
     /// The level that repeats the SCRAM credentials for a Kafka broker that may have dropped them.
     pub const REPEATED_CREDENTIALS: Self = Self(11);
+    /// The level at which delegation tokens end with their user's SCRAM credential.
+    pub const REVOKED_TOKENS: Self = Self(11);
+    /// The level that limits the delegation tokens of each owner.
+    pub const TOKEN_SHARES: Self = Self(11);
 }
 
 impl LeaderEpoch {

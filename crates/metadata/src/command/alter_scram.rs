@@ -1,12 +1,16 @@
 //! `ALTER_SCRAM_CREDENTIALS` sets and deletes SCRAM credentials, like Kafka's
-//! `AlterUserScramCredentials`.
+//! `AlterUserScramCredentials`. Unlike Kafka, it also removes the delegation tokens that were obtained
+//! with an earlier password.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::body::Body;
 use super::decision::{Context, Decision, repeated};
 use crate::changes::Change;
-use crate::kafka::{ScramCredential, ScramUser};
+use crate::ids::FeatureLevel;
+use crate::image::Image;
+use crate::kafka::{ScramCredential, ScramMechanism, ScramUser};
 use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
 use crate::reply::Reply;
@@ -72,7 +76,42 @@ impl AlterScramCredentials {
             .map(Change::DeleteProperty);
         let rows = self.upsert.iter().map(ScramCredential::to_property);
         let upserts = rows.map(|row| Change::PutProperty(Arc::new(row)));
-        Ok(Decision::for_kafka(deletions.chain(upserts).collect()))
+        // The reply counts only the credentials.
+        let mut decision = Decision::for_kafka(deletions.chain(upserts).collect());
+        if image.feature_level() >= FeatureLevel::REVOKED_TOKENS {
+            decision.changes.extend(self.revoked_tokens(image));
+        }
+        Ok(decision)
+    }
+
+    /// Removes the tokens of the users whose login ends. That includes those that they have
+    /// requested for others, because a requester receives the HMAC.
+    fn revoked_tokens(&self, image: &Image) -> Vec<Change> {
+        let deleted = self.delete.iter();
+        let deleted =
+            deleted.filter(|user| image.scram_credential(&user.name, user.mechanism).is_some());
+        let replaced = self.upsert.iter().filter(|new| ends_login(image, new));
+        let users = deleted.chain(replaced.map(|new| &new.user));
+        let principals: BTreeSet<String> =
+            users.map(|user| format!("User:{}", user.name)).collect();
+        let revoked = image.delegation_tokens().filter(|token| {
+            principals.contains(&token.owner) || principals.contains(&token.requester)
+        });
+        revoked
+            .map(|token| Change::DeleteProperty(token.key()))
+            .collect()
+    }
+}
+
+/// Whether the credential replaces another, or creates a user, who must not inherit the tokens of an
+/// earlier one with that name. A second mechanism ends nothing.
+fn ends_login(image: &Image, new: &ScramCredential) -> bool {
+    let stored = |mechanism| image.scram_credential(&new.user.name, mechanism);
+    match stored(new.user.mechanism) {
+        Some(old) => old != *new,
+        None => ScramMechanism::ALL
+            .iter()
+            .all(|other| stored(*other).is_none()),
     }
 }
 

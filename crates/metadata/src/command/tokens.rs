@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::body::Body;
 use super::decision::{Context, Decision};
 use crate::changes::Change;
-use crate::ids::WallTime;
+use crate::ids::{FeatureLevel, WallTime};
 use crate::kafka::{BATCH_RECORDS, DelegationToken};
 use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
@@ -15,9 +15,10 @@ use crate::size;
 use crate::tests::{generators::one_of, tokens::token};
 use crate::wire::wire_struct;
 
-/// Any user can create tokens, and no administrator can remove them, so they get only a part of the
-/// state budget.
+/// Any user can create tokens, so they get only a part of the state budget.
 const BUDGET_DIVISOR: u64 = 8;
+/// One owner gets only a part of that, so that it cannot keep the others from creating any.
+const OWNER_DIVISOR: u64 = 16;
 
 /// A request to renew a token, or to make it expire. It changes nothing if an earlier entry has
 /// ended the token's life, so that a renewal cannot undo a revocation.
@@ -95,7 +96,11 @@ pub(super) fn create(
     let share = context
         .state_budget
         .map_or(u64::MAX, |it| it / BUDGET_DIVISOR);
-    if used + size::property(&token.to_property()) > share {
+    let bytes = size::property(&token.to_property());
+    if context.image.feature_level() >= FeatureLevel::TOKEN_SHARES {
+        check_owner(context, &token.owner, bytes, share / OWNER_DIVISOR)?;
+    }
+    if used + bytes > share {
         let rule = format!(
             "delegation tokens may take only {share} bytes of the state budget; expire some, or \
              raise the budget"
@@ -104,6 +109,28 @@ pub(super) fn create(
         return Err(Rejection::new(code, "tokenBytes", used, &rule));
     }
     Ok(Decision::for_kafka(vec![put(token)]))
+}
+
+fn check_owner(
+    context: &Context<'_>,
+    owner: &str,
+    bytes: u64,
+    share: u64,
+) -> Result<(), Rejection> {
+    let used = context.image.kafka().token_bytes_by_owner.get(owner);
+    if used.copied().unwrap_or(0) + bytes <= share {
+        return Ok(());
+    }
+    let rule = format!(
+        "the delegation tokens of one owner may take only {share} bytes of the state budget; expire \
+         some, or raise the budget"
+    );
+    Err(Rejection::new(
+        RejectionCode::InvalidRequest,
+        "owner",
+        owner,
+        &rule,
+    ))
 }
 
 impl SetTokenExpiry {

@@ -39,6 +39,8 @@ pub(crate) struct KafkaState {
     pub(crate) tokens: Table<DelegationToken>,
     /// The part of the state's size that the tokens take.
     pub(crate) token_bytes: u64,
+    /// The same for each principal that owns a token.
+    pub(crate) token_bytes_by_owner: OrdMap<String, u64>,
     pub(crate) features: OrdMap<&'static str, i16>,
     pub(crate) id_base: i32,
     pub(crate) voters: Arc<[(i32, Voter)]>,
@@ -117,10 +119,7 @@ impl Image {
             Some(KafkaValue::Acl(acl)) => return kafka.acls.insert(row, acl),
             Some(KafkaValue::Quota(quota)) => return kafka.quotas.insert(row, quota),
             Some(KafkaValue::Credential(it)) => return kafka.credentials.insert(row, it),
-            Some(KafkaValue::Token(token)) => {
-                kafka.token_bytes += size::property(&row);
-                return kafka.tokens.insert(row, token);
-            }
+            Some(KafkaValue::Token(token)) => return kafka.insert_token(row, token),
             Some(KafkaValue::Feature(name, level)) => _ = kafka.features.insert(name, level),
             Some(KafkaValue::IdBase(base)) => kafka.id_base = base,
             Some(KafkaValue::Voters(voters)) => kafka.voters = voters,
@@ -148,11 +147,7 @@ impl Image {
             (Scope::Acls, name) => return kafka.acls.remove(name),
             (Scope::ClientQuotas, name) => return kafka.quotas.remove(name),
             (Scope::ScramCredentials, name) => return kafka.credentials.remove(name),
-            (Scope::DelegationTokens, name) => {
-                let row = kafka.tokens.remove(name)?;
-                kafka.token_bytes -= size::property(&row);
-                return Some(row);
-            }
+            (Scope::DelegationTokens, name) => return kafka.remove_token(name),
             (Scope::KafkaFeatures, name) => _ = kafka.features.remove(name),
             (Scope::Kafka, ID_BASE) => kafka.id_base = 0,
             (Scope::Kafka, VOTERS) => kafka.voters = Arc::default(),
@@ -174,6 +169,30 @@ impl Image {
             _ => {}
         }
         self.properties.remove(key)
+    }
+}
+
+impl KafkaState {
+    fn insert_token(&mut self, row: Arc<Property>, token: DelegationToken) {
+        let bytes = size::property(&row);
+        self.token_bytes += bytes;
+        *self
+            .token_bytes_by_owner
+            .entry(token.owner.clone())
+            .or_default() += bytes;
+        self.tokens.insert(row, token);
+    }
+
+    fn remove_token(&mut self, id: &str) -> Option<Arc<Property>> {
+        let owner = self.tokens.get(id)?.owner.clone();
+        let row = self.tokens.remove(id)?;
+        let bytes = size::property(&row);
+        self.token_bytes -= bytes;
+        let owned = self.token_bytes_by_owner.remove(&owner).unwrap_or(0);
+        if owned > bytes {
+            self.token_bytes_by_owner.insert(owner, owned - bytes);
+        }
+        Some(row)
     }
 }
 
