@@ -23,6 +23,8 @@ mod faults;
 mod forwarded;
 mod full_disks;
 mod gaps;
+mod grants;
+mod hosts;
 mod late_replicas;
 mod limits;
 mod longest_log;

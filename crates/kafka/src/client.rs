@@ -1,10 +1,11 @@
 //! The controller as a client of a broker: the choice of a listener, the opening of a connection,
-//! sizes, log ends, producers, the minimum ISR and the key of delegation tokens.
+//! sizes, log ends, producers, the minimum ISR, the authorizer and the key of delegation tokens.
 //!
 //! A connection carries one request at a time. Responses are untrusted, so they are read field by
 //! field, and no allocation depends on a declared length.
 
 pub mod advice;
+pub mod authorizer;
 pub mod discovery;
 mod identity;
 pub mod log_dirs;

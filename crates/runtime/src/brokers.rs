@@ -2,6 +2,7 @@
 //! the progress of reassignments. These are observations, so they exist only in memory. See "Sizes"
 //! in `docs/development/kafka-listener.md`.
 
+mod authorizers;
 mod client;
 mod collector;
 mod credentials;
@@ -27,6 +28,7 @@ use dmq_metadata::kafka::DelegationToken;
 use dmq_metadata::{Broker, BrokerId, Image};
 pub use dmq_rebalance::sizes::{Directory, Report, Snapshot, Space};
 
+use self::authorizers::Authorizers;
 use self::client::Client;
 pub(crate) use self::client::TIMEOUT;
 use self::collector::{Collector, Scope};
@@ -61,6 +63,7 @@ pub struct BrokerClient {
     moves: Arc<ArcSwap<Moves>>,
     pub(crate) log_ends: Option<Arc<LogEndClient>>,
     rights: Option<Arc<RightsTests>>,
+    authorizers: Arc<Mutex<Authorizers>>,
 }
 
 #[derive(Clone, Default)]
@@ -89,6 +92,7 @@ impl BrokerClient {
             moves: Arc::default(),
             log_ends: Some(log_ends),
             rights: Some(Arc::new(rights)),
+            authorizers: Arc::default(),
         }
     }
 

@@ -1,6 +1,7 @@
 //! The state of the listener for Apache Kafka brokers, and Kafka's ACLs and quotas.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -190,14 +191,42 @@ pub struct KafkaAcl {
     pub permission: String,
 }
 
+/// Spells an IP address as Java prints it, and returns any other host unchanged. Brokers up to Kafka
+/// 4.4.0 compare an ACL's host as text, so they ignore an ACL with any other spelling.
+pub fn canonical_host(host: &str) -> String {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    match address.map(|address| address.to_canonical()) {
+        Ok(IpAddr::V4(address)) => address.to_string(),
+        Ok(IpAddr::V6(address)) => address
+            .segments()
+            .map(|group| format!("{group:x}"))
+            .join(":"),
+        Err(_) => host.to_owned(),
+    }
+}
+
+/// Response to `GET /kafka/authorizers`. It lists each Kafka broker that is online once.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct BrokerAuthorizers {
+    /// The brokers that have an authorizer.
+    pub enabled: Vec<u32>,
+    /// The brokers that have none, and so let every client read and write every topic.
+    pub disabled: Vec<u32>,
+    /// The brokers that the node could not ask.
+    pub unknown: Vec<u32>,
+}
+
 /// Body of `PATCH /kafka/acls`. The changes are applied atomically.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct AlterAclsRequest {
-    /// ACLs to create. Those that already exist are skipped.
+    /// ACLs to create. Those that already exist are skipped. An IPv6 address is stored with all
+    /// eight groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub create: Option<Vec<KafkaAcl>>,
-    /// ACLs to delete. Every field must match exactly. Those that do not exist are skipped.
+    /// ACLs to delete. Every field must match, and an IPv6 address also matches its form with
+    /// eight groups. Those that do not exist are skipped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delete: Option<Vec<KafkaAcl>>,
 }

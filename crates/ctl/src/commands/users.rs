@@ -124,6 +124,9 @@ impl Set {
         if name.starts_with("User:") {
             print_stderr("warning: unlike a principal, a user's name has no User: prefix.");
         }
+        if !name.is_ascii() {
+            print_stderr("warning: brokers reject the login of a user whose name is not ASCII.");
+        }
         let password = password::read(self.password_file.as_deref()).await?;
         let (mut credentials, mut mechanisms) = (Vec::new(), Vec::new());
         for (mechanism, iterations) in self.targets(&current) {

@@ -2,11 +2,11 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// Whether `host` is `*`, the address as Java prints it, or a CIDR block that contains the address.
+/// Whether `host` is `*`, the address in any spelling, or a CIDR block that contains the address.
 pub(super) fn matches(host: &str, address: IpAddr) -> bool {
     // Java treats an IPv4-mapped address as IPv4.
     match (host.split_once('/'), address.to_canonical()) {
-        (None, address) => host == "*" || host == printed(address),
+        (None, address) => host == "*" || parse(host) == Some(address),
         (Some((network, bits)), IpAddr::V4(address)) => in_v4(network, bits, address) == Some(true),
         (Some((network, bits)), IpAddr::V6(address)) => in_v6(network, bits, address) == Some(true),
     }
@@ -20,12 +20,18 @@ pub(crate) fn is_subnet(host: &str) -> bool {
     })
 }
 
-/// Java never compresses zeros, so an ACL for `::1` matches no client.
-fn printed(address: IpAddr) -> String {
-    match address {
-        IpAddr::V4(address) => address.to_string(),
-        IpAddr::V6(address) => address.segments().map(|it| format!("{it:x}")).join(":"),
-    }
+fn parse(host: &str) -> Option<IpAddr> {
+    let address = host.parse().ok().or_else(|| parse_v6(host).map(IpAddr::V6));
+    address.map(|address| address.to_canonical())
+}
+
+/// Kafka accepts brackets, a zone and extra leading zeros.
+fn parse_v6(text: &str) -> Option<Ipv6Addr> {
+    let text = text.trim_matches(['[', ']']).split('%').next()?;
+    let groups = text.split(':').map(|group| {
+        u16::from_str_radix(group, 16).map_or_else(|_| group.to_owned(), |it| format!("{it:x}"))
+    });
+    groups.collect::<Vec<_>>().join(":").parse().ok()
 }
 
 /// Returns `None` if the block is invalid. Unlike Rust, Kafka accepts leading zeros.
@@ -41,13 +47,9 @@ fn in_v4(network: &str, bits: &str, address: Ipv4Addr) -> Option<bool> {
     Some(!address.is_unspecified() && (network ^ address.to_bits()).leading_zeros() >= bits)
 }
 
-/// Returns `None` if the block is invalid. Kafka accepts brackets, a zone and extra leading zeros.
+/// Returns `None` if the block is invalid.
 fn in_v6(network: &str, bits: &str, address: Ipv6Addr) -> Option<bool> {
-    let network = network.trim_matches(['[', ']']).split('%').next()?;
-    let groups = network.split(':').map(|group| {
-        u16::from_str_radix(group, 16).map_or_else(|_| group.to_owned(), |it| format!("{it:x}"))
-    });
-    let network: Ipv6Addr = groups.collect::<Vec<_>>().join(":").parse().ok()?;
+    let network = parse_v6(network)?;
     let bits = bits.parse::<u32>().ok().filter(|bits| *bits <= 128)?;
     let shared = (network.to_bits() ^ address.to_bits()).leading_zeros();
     network.to_ipv4_mapped().is_none().then_some(shared >= bits)
@@ -65,17 +67,22 @@ mod tests {
     }
 
     #[test]
-    fn plain_host_matches_only_as_java_prints_the_address() {
+    fn plain_host_matches_its_address_in_any_spelling() {
         check(&[
             ("10.0.0.1", "*", true),
             ("10.0.0.1", "10.0.0.1", true),
             ("10.0.0.10", "10.0.0.1", false),
             ("::ffff:10.0.0.1", "10.0.0.1", true),
             ("127.0.0.1", "localhost", false),
-            ("::1", "::1", false),
+            ("::1", "::1", true),
+            ("::1", "::2", false),
+            ("10.0.0.1", "::ffff:10.0.0.1", true),
+            ("10.0.0.1", "::10.0.0.1", false),
+            ("2001:db8::1", "2001:db8::1", true),
+            ("2001:db8::1", "[2001:0db8::0001]", true),
             ("::1", "0:0:0:0:0:0:0:1", true),
             ("2001:db8::1", "2001:db8:0:0:0:0:0:1", true),
-            ("2001:db8::1", "2001:DB8:0:0:0:0:0:1", false),
+            ("2001:db8::1", "2001:DB8:0:0:0:0:0:1", true),
         ]);
     }
 

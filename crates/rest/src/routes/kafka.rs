@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::kafka::{
-    ConfirmRecoveryResponse, HeldBroker, KafkaResponse, KafkaStatusResponse, KafkaVoter,
+    BrokerAuthorizers, ConfirmRecoveryResponse, HeldBroker, KafkaResponse, KafkaStatusResponse,
+    KafkaVoter,
 };
 use dmq_api::rest::query::{ReadQuery, TryWriteQuery};
 use dmq_metadata::kafka::{Voter, config_problems};
@@ -31,6 +32,7 @@ const CONFIG_PROBLEMS_MAX: usize = 100;
 pub(crate) fn routes() -> Vec<Routes> {
     let mut all = vec![
         routes!(get_kafka),
+        routes!(get_authorizers),
         routes!(confirm_recovery),
         adopt::routes(),
         scram::routes(),
@@ -102,6 +104,28 @@ fn describe(image: &Image) -> KafkaResponse {
         config_problems: config_problems(image).take(CONFIG_PROBLEMS_MAX).collect(),
         ..KafkaResponse::default()
     }
+}
+
+/// Lists the Kafka brokers with and without an authorizer.
+///
+/// The node asks each online broker once after its registration, and waits up to 3 s for that.
+#[utoipa::path(
+    get, path = "/kafka/authorizers", tag = "cluster", operation_id = "getKafkaAuthorizers",
+    security(("adminToken" = [])),
+    params(ReadQuery),
+    responses(
+        (status = 200, description = "The online Kafka brokers", body = BrokerAuthorizers),
+        AuthErrors,
+        ReadErrors,
+    )
+)]
+async fn get_authorizers(
+    State(app): State<App>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    let view = app.handle.read(freshness(&query)?).await?;
+    let authorizers = app.brokers.authorizers(&view.image).await;
+    respond::viewed(&view, &authorizers)
 }
 
 /// Releases the Kafka brokers that have seen changes lost in a restore or recovery.

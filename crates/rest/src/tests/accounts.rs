@@ -19,7 +19,7 @@ const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
 
 /// Routes that need more than the reader role, and the role each requires. Routes in `OPEN` need no
 /// account at all.
-const CHANGES: [(&str, &str); 39] = [
+const CHANGES: [(&str, &str); 40] = [
     ("DELETE /reassignments", "writer"),
     ("PUT /reassignments", "writer"),
     ("DELETE /reassignments/throttles", "writer"),
@@ -28,6 +28,7 @@ const CHANGES: [(&str, &str); 39] = [
     ("PATCH /configs/{type}/{name}", "writer"),
     ("PATCH /configs/users/{name}", "admin"),
     ("PATCH /kafka/acls", "admin"),
+    ("GET /kafka/authorizers", "admin"),
     ("PATCH /kafka/quotas", "admin"),
     ("GET /kafka/scram-credentials", "admin"),
     ("PATCH /kafka/scram-credentials", "admin"),

@@ -62,6 +62,7 @@ fn admin_routes_match_the_expected_list() {
             "PATCH /configs/users/1",
             "PUT /features",
             "PATCH /kafka/acls",
+            "GET /kafka/authorizers",
             "PATCH /kafka/quotas",
             "GET /kafka/scram-credentials",
             "PATCH /kafka/scram-credentials",

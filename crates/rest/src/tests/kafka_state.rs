@@ -166,6 +166,23 @@ async fn kafka_acls_are_altered_once_per_idempotency_key() {
 }
 
 #[tokio::test]
+async fn kafka_acl_host_is_stored_as_brokers_compare_it() {
+    let server = with_acls();
+    for (written, stored) in [
+        ("2001:db8::1", "2001:db8:0:0:0:0:0:1"),
+        ("[2001:0DB8::1]", "2001:db8:0:0:0:0:0:1"),
+        ("::ffff:192.0.2.1", "192.0.2.1"),
+    ] {
+        let acls = [acl_with("host", written)];
+        patch(&server, "/kafka/acls", &json!({ "create": acls })).await;
+        let page = server.get("/kafka/acls?resourceName=new").await.json();
+        assert_eq!(page["acls"][0]["host"], stored);
+        let deleted = patch(&server, "/kafka/acls", &json!({ "delete": acls })).await;
+        assert_eq!(deleted.json()["changed"], 1, "{written}");
+    }
+}
+
+#[tokio::test]
 async fn kafka_acl_deletion_reports_that_the_authorizer_turns_off() {
     let server = with_acls();
     let all = server.get("/kafka/acls").await.json();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use anyhow::{Context as _, bail, ensure};
-use dmq_api::rest::kafka::KafkaAcl;
+use dmq_api::rest::kafka::{KafkaAcl, canonical_host};
 
 use super::lists::{self, Names};
 use super::resources::{CLUSTER, Resource, Resources};
@@ -101,7 +101,7 @@ impl Entries {
                     pattern_type: pattern.to_owned(),
                     resource_name: resource.name.to_owned(),
                     principal: principal.to_owned(),
-                    host: host.to_owned(),
+                    host: canonical_host(host),
                     operation: operation.to_owned(),
                     permission: permission.to_owned(),
                 });
@@ -129,7 +129,9 @@ impl Entries {
         );
         Ok(move |acl: &KafkaAcl| {
             let is_theirs = subjects.iter().any(|&(permission, principal, host)| {
-                permission == acl.permission && principal == acl.principal && host == acl.host
+                permission == acl.permission
+                    && principal == acl.principal
+                    && canonical_host(host) == canonical_host(&acl.host)
             });
             rights.iter().any(|(resource, operation)| {
                 resource.selects(acl)
@@ -260,19 +262,11 @@ fn check_principal(principal: &str) -> anyhow::Result<()> {
     }
 }
 
-/// Kafka compares the host with the client's address as Java prints it. The node checks subnets.
+/// The node checks subnets.
 fn check_host(host: &str) -> anyhow::Result<()> {
-    if host == "*" || host.contains('/') {
-        return Ok(());
-    }
-    let printed = match host.parse().map(|address: IpAddr| address.to_canonical()) {
-        Ok(IpAddr::V4(address)) => address.to_string(),
-        Ok(IpAddr::V6(address)) => address.segments().map(|it| format!("{it:x}")).join(":"),
-        Err(_) => bail!("host {host} would never match; use an IP address, a CIDR block or *"),
-    };
     ensure!(
-        printed == host,
-        "host {host} would never match; write it as {printed}"
+        host == "*" || host.contains('/') || canonical_host(host).parse::<IpAddr>().is_ok(),
+        "host {host} would never match; use an IP address, a CIDR block or *"
     );
     Ok(())
 }
@@ -330,7 +324,6 @@ mod tests {
             ("User:a --group g --operation write", "no operation WRITE"),
             ("User:a --topic t --cluster --producer", "CLUSTER"),
             ("User:a --topic t --allow-host localhost", "IP address"),
-            ("User:a --topic t --allow-host ::1", "0:0:0:0:0:0:0:1"),
         ] {
             let error = added(&format!("--allow-principal {flags}")).unwrap_err();
             assert!(error.to_string().contains(cause), "{flags}: {error}");
@@ -367,6 +360,22 @@ mod tests {
             let selected = stored.iter().filter(|acl| selects(acl));
             let selected: Vec<String> = selected.map(summary).collect();
             assert_eq!(selected.join(","), expected, "{flags}");
+        }
+    }
+
+    #[test]
+    fn host_is_added_and_removed_in_any_spelling() {
+        let flags = "--deny-principal User:a --topic t --deny-host 2001:db8::1";
+        let (mut acl, line) = (added(flags).unwrap().remove(0), parse(flags));
+        assert_eq!(acl.host, "2001:db8:0:0:0:0:0:1");
+        let selects = line.entries.to_remove(&line.resources).unwrap();
+        for (stored, is_selected) in [
+            ("2001:db8:0:0:0:0:0:1", true),
+            ("2001:DB8::1", true),
+            ("::1", false),
+        ] {
+            stored.clone_into(&mut acl.host);
+            assert_eq!(selects(&acl), is_selected, "{stored}");
         }
     }
 

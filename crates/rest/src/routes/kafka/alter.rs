@@ -1,13 +1,13 @@
 //! Routes that change Kafka's ACLs and client quotas.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::kafka::{
     AclChangeReport, AlterAclsRequest, AlterAclsResponse, AlterQuotasRequest, AlterQuotasResponse,
-    KafkaAcl,
+    KafkaAcl, canonical_host,
 };
 use dmq_api::rest::query::{Consistency, TryWriteQuery};
 use dmq_api::rest::topics::ConfigValue;
@@ -46,10 +46,7 @@ pub(super) async fn alter_acls(
     State(app): State<App>,
     write: Write<TryWriteQuery, AlterAclsRequest>,
 ) -> Result<Response, ApiError> {
-    let alter = AlterAcls {
-        create: parse_each("create", write.body.create.as_deref(), parse_acl)?,
-        delete: parse_each("delete", write.body.delete.as_deref(), parse_acl)?,
-    };
+    let alter = parse_acls(&write.body)?;
     let latest = Some(Consistency::Linearizable);
     let freshness = read_request(latest, None, write.query.timeout_ms)?;
     let view = app.handle.read(freshness).await?;
@@ -118,6 +115,23 @@ pub(super) fn parse_each<T, U>(
     let all = items.unwrap_or_default().iter().enumerate();
     all.map(|(at, item)| parse(item).map_err(|error| error.within(&format!("{field}[{at}]"))))
         .collect()
+}
+
+/// A deletion also covers what the same ACL would create. It keeps its own spelling too, because
+/// Kafka's protocol stores a host as it is written.
+fn parse_acls(body: &AlterAclsRequest) -> Result<AlterAcls, ApiError> {
+    let canonical = |acl: &Acl| Acl {
+        host: canonical_host(&acl.host),
+        ..acl.clone()
+    };
+    let create = parse_each("create", body.create.as_deref(), parse_acl)?;
+    let create: Vec<Acl> = create.iter().map(canonical).collect();
+    let mut delete = parse_each("delete", body.delete.as_deref(), parse_acl)?;
+    let listed: BTreeSet<&Acl> = create.iter().chain(&delete).collect();
+    let respelt = delete.iter().map(canonical);
+    let respelt: Vec<Acl> = respelt.filter(|acl| !listed.contains(acl)).collect();
+    delete.extend(respelt);
+    Ok(AlterAcls { create, delete })
 }
 
 fn parse_acl(acl: &KafkaAcl) -> Result<Acl, ApiError> {
