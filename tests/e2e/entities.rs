@@ -83,7 +83,7 @@ fn restores_and_deletions_neither_empty_a_topic_nor_hang() -> anyhow::Result<()>
 
     let user = Entity::user(ns, "user");
     user.apply(&json!({"cluster": "meta", "authentication": {"type": "external"}}))?;
-    user.wait("InSync", "")?;
+    user.wait("NoAuthorizer", "no spec.kafka")?;
     for resource in [kept, user] {
         ensure!(resource.object()?["metadata"]["finalizers"].is_array());
     }

@@ -22,7 +22,7 @@ use crate::rule::{Violation, immutable_optional, rule};
     plural = "dmqusers",
     singular = "dmquser",
     shortname = "dmqu",
-    doc = "A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them all.",
+    doc = "A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them, but keeps the ACLs that deny.",
     namespaced,
     status = "DmqUserStatus",
     derive = "PartialEq",

@@ -39,6 +39,11 @@ pub trait Entity: Resource<DynamicType = ()> + Sized {
     /// Whether deleting the resource must change the quorum.
     fn needs_clean_up(&self) -> bool;
 
+    /// Returns the status for a successor, if that must take over this resource's clean-up.
+    fn successor_status(&self) -> Option<Self::Status> {
+        None
+    }
+
     /// Whether the status reflects the current spec. A deletion also starts a new generation.
     fn is_observed(&self) -> bool {
         self.observed_generation() == self.meta().generation
@@ -90,29 +95,36 @@ pub fn pause(cluster: &DmqMetadataCluster) -> Option<&'static str> {
 /// A resource's right to the topic or user that it names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Claim {
-    /// No other resource names it.
+    /// No other resource names it, except those that are being deleted.
     Sole,
-    /// Others name it too, and wait for this one to go.
-    First,
+    /// Others name it too, and wait for this one to go. The one with this name is next.
+    First(String),
     /// The resource with this name manages it.
     Lost(String),
 }
 
 /// Decides the claim of each of one quorum's resources. A target stays with the resource that
-/// manages it, and otherwise goes to the oldest.
+/// manages it, and otherwise goes to the oldest. A deleted resource and its successor both manage it
+/// for a moment, and then the successor wins.
 pub fn claims<K: Entity>(resources: &[Arc<K>]) -> Vec<Claim> {
     let mut rivals: HashMap<&str, Vec<&K>> = HashMap::new();
     for resource in resources {
         rivals.entry(resource.target()).or_default().push(resource);
     }
     for rivals in rivals.values_mut() {
-        rivals.sort_by_cached_key(|it| (!it.is_managing(), it.creation_timestamp(), it.name_any()));
+        rivals.sort_by_cached_key(|rival| {
+            let age = (rival.creation_timestamp(), rival.name_any());
+            (!rival.is_managing(), rival.is_deleted(), age)
+        });
     }
     let claim = |resource: &Arc<K>| match rivals.get(resource.target()).map(Vec::as_slice) {
         Some([first, ..]) if first.meta().name != resource.meta().name => {
             Claim::Lost(first.name_any())
         }
-        Some([_, _, ..]) => Claim::First,
+        Some([_, others @ ..]) => {
+            let next = others.iter().find(|rival| !rival.is_deleted());
+            next.map_or(Claim::Sole, |next| Claim::First(next.name_any()))
+        }
         _ => Claim::Sole,
     };
     resources.iter().map(claim).collect()

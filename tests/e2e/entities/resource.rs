@@ -66,7 +66,8 @@ impl<'a> Entity<'a> {
         })?;
         let expected = match reason {
             "InSync" => "Current",
-            "Rejected" | "NotAllowed" | "Conflict" | "JobStopped" | "TopicLost" => "Failed",
+            "Rejected" | "NotAllowed" | "NoAuthorizer" | "Conflict" | "JobStopped"
+            | "TopicLost" => "Failed",
             _ => "InProgress",
         };
         let found = kstatus(&object)?;

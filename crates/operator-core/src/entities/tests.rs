@@ -46,14 +46,21 @@ fn target_stays_with_its_manager_and_otherwise_goes_to_the_oldest() {
     };
     let mut all = [named("a", "x", 2), named("b", "x", 1), named("c", "y", 3)];
     let lost = |name: &str| Claim::Lost(name.to_owned());
+    let first = |next: &str| Claim::First(next.to_owned());
     assert_eq!(
         claims(&all.clone().map(Arc::new)),
-        [lost("b"), Claim::First, Claim::Sole]
+        [lost("b"), first("a"), Claim::Sole]
     );
     all[0].status = Some(parse(json!({"topicId": "1"})));
     assert_eq!(
+        claims(&all.clone().map(Arc::new)),
+        [first("b"), lost("a"), Claim::Sole]
+    );
+    all[1].status = all[0].status.clone();
+    all[1].metadata.deletion_timestamp = Some(at(4));
+    assert_eq!(
         claims(&all.map(Arc::new)),
-        [Claim::First, lost("a"), Claim::Sole]
+        [Claim::Sole, lost("a"), Claim::Sole]
     );
 }
 

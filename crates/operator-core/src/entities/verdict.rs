@@ -22,6 +22,7 @@ pub mod reason {
     pub const DELETING: &str = "Deleting";
     pub const REJECTED: &str = "Rejected";
     pub const NOT_ALLOWED: &str = "NotAllowed";
+    pub const NO_AUTHORIZER: &str = "NoAuthorizer";
     pub const CONFLICT: &str = "Conflict";
     pub const JOB_STOPPED: &str = "JobStopped";
     pub const TOPIC_LOST: &str = "TopicLost";

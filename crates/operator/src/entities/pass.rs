@@ -96,6 +96,7 @@ enum Access<S> {
 struct Pass<K: Reconcile> {
     api: Api<K>,
     access: Access<K::State>,
+    resources: Vec<Arc<K>>,
     /// Whether an outage is too short to report on resources whose spec has not changed.
     is_in_grace: bool,
 }
@@ -121,6 +122,7 @@ pub(super) async fn run<K: Reconcile>(
     let pass = Arc::new(Pass {
         api: Api::namespaced(context.client.clone(), &key.namespace),
         access,
+        resources: resources.clone(),
         is_in_grace: unavailable_since.is_some_and(|since| started - since < OUTAGE_GRACE),
     });
     resources.sort_by_cached_key(|it| it.name_any());
@@ -213,6 +215,9 @@ impl<K: Reconcile> Pass<K> {
             {
                 return self.report(&resource, status, &verdict).await;
             }
+            if matches!(self.access, Access::Open(..)) {
+                self.hand_over(&resource, &claim).await?;
+            }
             self.set_finalizer(&resource, false).await?;
             // A rival takes over in the next pass.
             return Ok(Progress::Reconciling);
@@ -245,6 +250,24 @@ impl<K: Reconcile> Pass<K> {
             (Access::Closed(verdict) | Access::Gone(verdict), _) => verdict.clone(),
         };
         self.report(&resource, status, &verdict).await
+    }
+
+    /// Makes the successor of a deleted resource responsible for what that leaves behind. This fails
+    /// if the successor has changed or gone since it was cached.
+    async fn hand_over(&self, deleted: &K, claim: &Claim) -> Result<(), Error> {
+        if let Claim::First(name) = claim
+            && let Some(status) = deleted.successor_status()
+            && let Some(successor) = self
+                .resources
+                .iter()
+                .find(|other| other.name_any() == *name)
+        {
+            let successor = self.set_finalizer(successor, true).await?;
+            let message = format!("Takes over from {}", deleted.name_any());
+            let verdict = Verdict::reconciling(reason::ACCEPTED, message);
+            self.report(&successor, status, &verdict).await?;
+        }
+        Ok(())
     }
 
     async fn set_finalizer(&self, resource: &K, is_wanted: bool) -> Result<K, Error> {

@@ -1,5 +1,7 @@
 //! Tests of deletions and outages, against a fake API server. The e2e tests cover the changes.
 
+mod users;
+
 use dmq_crd::names::CLEAN_UP_FINALIZER;
 use dmq_operator_core::entities::Claim;
 use jiff::{SignedDuration, Timestamp};
@@ -115,7 +117,7 @@ async fn topic_is_kept_if_it_goes_with_its_namespace_or_has_a_rival() {
     let active = failure(409, "AlreadyExists");
     for (probe, policy, claim, is_kept) in [
         (active.clone(), "Delete", Claim::Sole, false),
-        (active.clone(), "Delete", Claim::First, true),
+        (active.clone(), "Delete", Claim::First("b".to_owned()), true),
         (active, "Retain", Claim::Sole, true),
         ((403, terminating), "Delete", Claim::Sole, true),
     ] {

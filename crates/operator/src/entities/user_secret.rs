@@ -32,8 +32,8 @@ pub(super) struct Secrets {
 
 pub(super) struct Login {
     pub(super) password: String,
-    /// Changes whenever the Secret does, and says nothing about the password. The quorum's
-    /// credential therefore has this salt only while it is up to date.
+    /// Changes with the password, so the quorum's credential has this salt only while it is up to
+    /// date. No other key of the Secret affects it, because a new credential ends the user's tokens.
     pub(super) salt: Vec<u8>,
 }
 
@@ -94,8 +94,8 @@ impl Secrets {
             secret = self.write(&secret, live.is_some()).await?;
         }
         Ok(Login {
+            salt: salt(&secret, &password),
             password,
-            salt: salt(&secret),
         })
     }
 
@@ -162,12 +162,11 @@ fn parse_password(secret: &Secret, key: &str) -> Result<String, Verdict> {
     Ok(password.to_owned())
 }
 
-fn salt(secret: &Secret) -> Vec<u8> {
-    let (uid, version) = (
-        secret.uid().unwrap_or_default(),
-        secret.resource_version().unwrap_or_default(),
-    );
-    let digest = Sha256::digest(format!("{uid}/{version}"));
+/// Any client can learn a salt. The UID, which is random and as private as the Secret's metadata,
+/// keeps it from testing guesses against that.
+fn salt(secret: &Secret, password: &str) -> Vec<u8> {
+    let uid = secret.uid().unwrap_or_default();
+    let digest = Sha256::digest(format!("{uid}/{password}"));
     scram::salt(
         digest
             .iter()

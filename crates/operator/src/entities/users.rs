@@ -1,12 +1,12 @@
 //! Grants and revokes the access of `DmqUser` resources.
 
-use dmq_api::rest::kafka::AlterQuotasResponse;
+use dmq_api::rest::kafka::{AlterAclsRequest, AlterQuotasResponse, BrokerAuthorizers};
 use dmq_api::rest::scram::{
     self, AlterScramRequest, ITERATIONS_DEFAULT, NewScramCredential, SHA_512, ScramCredentialKey,
 };
 use dmq_crd::{DmqUser, DmqUserStatus, names};
 use dmq_operator_core::entities::users::{self, Rights, User, Users};
-use dmq_operator_core::entities::{Claim, Verdict, reason};
+use dmq_operator_core::entities::{Claim, Progress, Verdict, reason};
 use http::Method;
 use kube::ResourceExt as _;
 use serde::Serialize;
@@ -19,16 +19,24 @@ use crate::error::Error;
 
 const ACLS: &str = "/kafka/acls";
 const QUOTAS: &str = "/kafka/quotas";
+const AUTHORIZERS: &str = "/kafka/authorizers";
 
 pub(super) struct State {
     users: Users,
     secrets: Secrets,
+    /// The verdict on each resource whose spec the controller has.
+    enforcement: Verdict,
 }
 
 impl Reconcile for DmqUser {
     type State = State;
 
     async fn read(quorum: &Quorum) -> Result<State, Error> {
+        // No failure to ask the brokers may keep a right from being revoked.
+        let brokers = quorum.read::<BrokerAuthorizers>(AUTHORIZERS).await;
+        let brokers = brokers.map_err(|error| error.to_string());
+        let enforcement =
+            users::enforcement(brokers.as_ref().map_err(String::as_str), &quorum.cluster);
         let mut users = Users::default();
         quorum
             .read_pages(Users::ACLS, |page| users.add_acls(page))
@@ -38,7 +46,11 @@ impl Reconcile for DmqUser {
             .await?;
         users.add_credentials(quorum.read(Users::CREDENTIALS).await?);
         let secrets = Secrets::read(&quorum.kubernetes, &quorum.cluster).await?;
-        Ok(State { users, secrets })
+        Ok(State {
+            users,
+            secrets,
+            enforcement,
+        })
     }
 
     async fn apply(
@@ -48,9 +60,19 @@ impl Reconcile for DmqUser {
         status: &mut DmqUserStatus,
     ) -> Result<Verdict, Verdict> {
         let (name, writer) = (self.user_name(), quorum.writer(self)?);
-        let user = state.users.get(name);
-        let mut rights = users::plan(self, &state.users, &quorum.cluster)?;
-        check_rights(&writer, &mut rights).await?;
+        let checked = async {
+            let mut rights = users::plan(self, &state.users, &quorum.cluster)?;
+            check_rights(&writer, &mut rights).await.map(|()| rights)
+        };
+        let rights = match checked.await {
+            Ok(rights) => rights,
+            Err(verdict) => {
+                if verdict.progress == Progress::Stalled {
+                    restrict(self, quorum, state, status).await?;
+                }
+                return Err(verdict);
+            }
+        };
         // A deletion revokes only what the status claims, so that is stored before any change.
         if status.user_name.replace(name.to_owned()).is_none() {
             return Ok(Verdict::reconciling(
@@ -60,15 +82,8 @@ impl Reconcile for DmqUser {
         }
         // Revoking a right must not have to wait for a Secret.
         set_rights(&writer, &rights).await?;
-        if self.has_password() {
-            let login = state.secrets.publish(self).await?;
-            status.secret = Some(names::user_secret(&self.name_any()));
-            set_password(&writer, name, user, Some(&login)).await?;
-        } else if status.secret.is_some() {
-            set_password(&writer, name, user, None).await?;
-            status.secret = None;
-        }
-        Ok(Verdict::ready())
+        sync_password(self, &writer, state, status).await?;
+        Ok(state.enforcement.clone())
     }
 
     async fn clean_up(
@@ -83,8 +98,12 @@ impl Reconcile for DmqUser {
         };
         let writer = quorum.writer(self)?;
         // A successor takes over the rights, and a password that the operator did not set.
-        let has_successor = *claim == Claim::First;
-        if !has_successor || self.has_password() {
+        let has_successor = matches!(claim, Claim::First(_));
+        let has_secret = self
+            .status
+            .as_ref()
+            .is_some_and(|status| status.secret.is_some());
+        if !has_successor || self.has_password() || has_secret {
             set_password(&writer, name, state.users.get(name), None).await?;
         }
         if has_successor {
@@ -93,6 +112,57 @@ impl Reconcile for DmqUser {
         check_rights(&writer, &mut rights).await?;
         set_rights(&writer, &rights).await
     }
+}
+
+/// Applies what a rejected spec takes away: its ACLs that are gone, its denials, and the old password.
+async fn restrict(
+    resource: &DmqUser,
+    quorum: &Quorum,
+    state: &State,
+    status: &mut DmqUserStatus,
+) -> Result<(), Verdict> {
+    let Some(requests) = users::restrictions(resource, &state.users, &quorum.cluster) else {
+        return Ok(());
+    };
+    let writer = quorum.writer(resource)?;
+    for body in &requests {
+        alter_acls_if_valid(&writer, body).await?;
+    }
+    let may_change =
+        !resource.has_password() || users::may_rotate(resource, &state.users, &quorum.cluster);
+    if status.secret.is_some() && may_change {
+        sync_password(resource, &writer, state, status).await?;
+    }
+    Ok(())
+}
+
+async fn alter_acls_if_valid(writer: &Writer<'_>, body: &AlterAclsRequest) -> Result<(), Verdict> {
+    let change = patch(ACLS, body);
+    match writer.check::<_, IgnoredAny>(&change).await {
+        Ok(_) => writer.write::<_, IgnoredAny>(&change).await.map(drop),
+        Err(verdict) if verdict.progress == Progress::Stalled => Ok(()),
+        Err(verdict) => Err(verdict),
+    }
+}
+
+/// Sets the Secret's password, or deletes the one that the operator has set.
+async fn sync_password(
+    resource: &DmqUser,
+    writer: &Writer<'_>,
+    state: &State,
+    status: &mut DmqUserStatus,
+) -> Result<(), Verdict> {
+    let name = resource.user_name();
+    let user = state.users.get(name);
+    if resource.has_password() {
+        let login = state.secrets.publish(resource).await?;
+        status.secret = Some(names::user_secret(&resource.name_any()));
+        set_password(writer, name, user, Some(&login)).await?;
+    } else if status.secret.is_some() {
+        set_password(writer, name, user, None).await?;
+        status.secret = None;
+    }
+    Ok(())
 }
 
 /// Also drops a change of quotas that would have no effect.

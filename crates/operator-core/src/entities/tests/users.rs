@@ -1,11 +1,12 @@
 //! Tests of the rights that a `DmqUser` gets, and may not get.
 
+use dmq_api::rest::kafka::BrokerAuthorizers;
 use dmq_crd::DmqUser;
 use serde_json::{Value, json};
 
 use super::{cluster, parse, resource};
-use crate::entities::reason;
 use crate::entities::users::*;
+use crate::entities::{Progress, reason};
 
 pub(super) fn acl(user: &str, resource_type: &str, name: &str, operation: &str) -> Value {
     json!({
@@ -154,4 +155,100 @@ fn user_cannot_become_an_administrator() {
         let external = resource("shop", json!({"authentication": {"type": "external"}}));
         assert!(plan(&external, all, &cluster).is_ok());
     }
+}
+
+fn managing(name: &str, spec: Value) -> DmqUser {
+    let mut user: DmqUser = resource(name, spec);
+    user.status = Some(parse(json!({"userName": name})));
+    user
+}
+
+#[test]
+fn administrative_right_of_a_managed_user_is_removed_unless_that_opens_the_cluster() {
+    let alter = acl("shop", "CLUSTER", "kafka-cluster", "ALTER");
+    let read = acl("shop", "TOPIC", "a", "READ");
+    let (user, mut cluster) = (managing("shop", json!({})), cluster());
+    let mut acls = vec![alter.clone(), read.clone()];
+    let all = state(&acls, &[]);
+    let both = json!([alter, read]);
+    assert_eq!(
+        json!(plan(&user, &all, &cluster).unwrap().acls[0].delete),
+        both
+    );
+
+    cluster.spec.kafka = Some(parse(json!({"allowEveryoneIfNoAclFound": true})));
+    assert!(plan(&user, &all, &cluster).is_err() && !may_rotate(&user, &all, &cluster));
+    let restricted = restrictions(&user, &all, &cluster).unwrap();
+    assert_eq!(json!(restricted), json!([{"create": [], "delete": [read]}]));
+    assert_eq!(revocation(&user, &all, &cluster).unwrap().acls, restricted);
+
+    acls.push(acl("broker", "CLUSTER", "kafka-cluster", "CLUSTER_ACTION"));
+    let rights = plan(&user, &state(&acls, &[]), &cluster).unwrap();
+    assert_eq!(json!(rights.acls[0].delete), both);
+}
+
+#[test]
+fn host_is_respelt_once_and_its_denial_never_lapses() {
+    let rule = json!({
+        "resource": {"type": "topic", "name": "a"}, "operations": ["Read"], "type": "deny",
+        "host": "2001:db8::1",
+    });
+    let user = managing("shop", json!({"authorization": {"acls": [rule]}}));
+    let [short, long] = ["2001:db8::1", "2001:db8:0:0:0:0:0:1"].map(|host| {
+        let mut acl = acl("shop", "TOPIC", "a", "READ");
+        (acl["host"], acl["permission"]) = (json!(host), json!("DENY"));
+        acl
+    });
+    let planned = |acls: &[Value]| json!(plan(&user, &state(acls, &[]), &cluster()).unwrap().acls);
+    let respelt = json!([{"create": [long], "delete": [short]}]);
+    let stored = [short, long];
+    assert_eq!(planned(&stored[..1]), respelt);
+    assert_eq!(planned(&stored), respelt);
+    assert_eq!(planned(&stored[1..]), json!([]));
+}
+
+#[test]
+fn name_that_scram_cannot_carry_gets_no_password() {
+    for (name, kind, is_allowed) in [
+        ("josé", "scram-sha-512", false),
+        ("a\nb", "scram-sha-512", false),
+        ("CN=a, O=b", "scram-sha-512", true),
+        ("josé", "external", true),
+    ] {
+        let user = resource(
+            "a",
+            json!({"userName": name, "authentication": {"type": kind}}),
+        );
+        let planned = plan(&user, &Users::default(), &cluster());
+        assert_eq!(planned.is_ok(), is_allowed, "{name}");
+    }
+}
+
+#[test]
+fn user_is_ready_only_if_every_broker_is_known_to_have_an_authorizer() {
+    for (enabled, disabled, unknown, expected) in [
+        (&[1, 2][..], &[][..], &[][..], Progress::Ready),
+        (&[1], &[2], &[3], Progress::Stalled),
+        (&[1], &[], &[2], Progress::Reconciling),
+        (&[], &[], &[], Progress::Reconciling),
+    ] {
+        let mut brokers = BrokerAuthorizers::default();
+        (brokers.enabled, brokers.disabled) = (enabled.to_vec(), disabled.to_vec());
+        brokers.unknown = unknown.to_vec();
+        assert_eq!(
+            enforcement(Ok(&brokers), &cluster()).progress,
+            expected,
+            "{brokers:?}"
+        );
+    }
+    let mut cluster = cluster();
+    assert_eq!(
+        enforcement(Err("404"), &cluster).progress,
+        Progress::Reconciling
+    );
+    cluster.spec.kafka = None;
+    assert_eq!(
+        enforcement(Err("404"), &cluster).reason,
+        reason::NO_AUTHORIZER
+    );
 }

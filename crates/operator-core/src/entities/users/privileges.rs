@@ -5,12 +5,12 @@
 use std::collections::BTreeSet;
 
 use dmq_api::rest::kafka::KafkaAcl;
-use dmq_crd::{DmqMetadataCluster, names};
+use dmq_crd::{DmqMetadataCluster, DmqUser, names};
 use dmq_settings::table::KAFKA_BROKERS_SASL_USER;
 
-use super::{User, Users};
+use super::Users;
 use crate::desired::broker_setting;
-use crate::entities::{Verdict, reason};
+use crate::entities::{Entity as _, Verdict, reason};
 
 /// `admin` and `broker` are the super users of the `dmq-kafka` chart, if not now then once SCRAM is
 /// enabled. The others stand for many clients.
@@ -50,15 +50,37 @@ pub(super) fn is_administrative(acl: &KafkaAcl) -> bool {
         }
 }
 
-/// Checks that a resource may manage this principal.
+pub(super) fn administers_cluster(acl: &KafkaAcl) -> bool {
+    acl.resource_type == "CLUSTER" && is_administrative(acl)
+}
+
+/// Whether removing the ACL could leave the cluster without one, which would make everyone an
+/// administrator. Only the ACL of a principal that no resource can manage is sure to stay.
+pub(super) fn closes_cluster(acl: &KafkaAcl, all: &Users, cluster: &DmqMetadataCluster) -> bool {
+    let is_manageable = |principal: &String| {
+        let name = principal.strip_prefix("User:");
+        name.is_some_and(|name| !is_reserved(name, cluster))
+    };
+    let kafka = cluster.spec.kafka.as_ref();
+    kafka.is_some_and(|kafka| kafka.allow_everyone_if_no_acl_found)
+        && administers_cluster(acl)
+        && all.administrators.iter().all(is_manageable)
+}
+
+/// Checks that a resource may manage its principal. It cannot adopt an administrator, but a right
+/// that its user was given later is drift, which it removes.
 pub(super) fn check_principal(
-    name: &str,
-    user: &User,
+    resource: &DmqUser,
+    all: &Users,
     cluster: &DmqMetadataCluster,
 ) -> Result<(), Verdict> {
+    let name = resource.user_name();
+    let stays = |acl: &&KafkaAcl| {
+        is_administrative(acl) && (!resource.is_managing() || closes_cluster(acl, all, cluster))
+    };
     let why = if is_reserved(name, cluster) {
         "is reserved for administrators, brokers or the controller".to_owned()
-    } else if let Some(acl) = user.acls.iter().find(|it| is_administrative(it)) {
+    } else if let Some(acl) = all.get(name).acls.iter().find(stays) {
         format!(
             "has the administrative right {} on {}",
             acl.operation, acl.resource_type
@@ -82,7 +104,7 @@ pub(super) fn check_acls(acls: &BTreeSet<KafkaAcl>) -> Result<(), Verdict> {
 /// Checks that a new password would not give its user every right.
 pub(super) fn check_authorizer(all: &Users, cluster: &DmqMetadataCluster) -> Result<(), Verdict> {
     let message = match &cluster.spec.kafka {
-        Some(kafka) if kafka.allow_everyone_if_no_acl_found && !all.has_cluster_acl => {
+        Some(kafka) if kafka.allow_everyone_if_no_acl_found && all.administrators.is_empty() => {
             "Any user would be an administrator, because the quorum has \
              allowEveryoneIfNoAclFound and no ACL grants an administrative right on the cluster"
         }

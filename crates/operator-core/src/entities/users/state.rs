@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use dmq_api::rest::kafka::{KafkaAcl, KafkaAclList, KafkaQuotaList};
 use dmq_api::rest::scram::{ScramCredentialInfo, ScramCredentialList};
 
-use super::privileges::is_administrative;
+use super::privileges::administers_cluster;
 
 #[derive(Clone, Debug, Default)]
 pub struct Users {
     /// By the principal without `User:`.
     pub by_name: BTreeMap<String, User>,
-    /// Whether the cluster has an ACL that no `DmqUser` can add or remove.
-    pub(super) has_cluster_acl: bool,
+    /// The principals that have a right on the cluster which no `DmqUser` can grant.
+    pub(super) administrators: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -41,7 +41,9 @@ impl Users {
     /// Returns the cursor of the next page.
     pub fn add_acls(&mut self, page: KafkaAclList) -> Option<String> {
         for acl in page.acls {
-            self.has_cluster_acl |= acl.resource_type == "CLUSTER" && is_administrative(&acl);
+            if administers_cluster(&acl) {
+                self.administrators.insert(acl.principal.clone());
+            }
             if let Some(name) = acl.principal.strip_prefix("User:") {
                 self.entry(name).acls.insert(acl);
             }
