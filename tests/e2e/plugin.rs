@@ -33,9 +33,8 @@ fn plugin_inspects_and_manages_quorum() -> anyhow::Result<()> {
     quorum.wait_settled()?;
     user.changes_topics(&quorum)?;
 
-    let closed = format!(
-        "{SPEC}\n  replicas: 1\n  tls: {{clients: {{}}}}\n  auth: {{}}\n  pod: {{env: [{{name: MINE, value: {SECRET}}}]}}"
-    );
+    let closed =
+        format!("{SPEC}\n  replicas: 1\n  pod: {{env: [{{name: MINE, value: {SECRET}}}]}}");
     let closed = Quorum::apply(user.ns, "closed", &closed)?;
     user.rejected("topics list", "closed,meta")?;
     user.restarts_and_promotes(&quorum)?;
@@ -65,12 +64,30 @@ impl User<'_> {
         let forwarded = until("a pod is the controller", || Ok(quorum.labelled()?.pop()))?;
         load.stop()?;
         self.keeps_watching_and_pauses(quorum, &forwarded, watcher)?;
-        let within = format!(
-            "kubectl exec -n {} meta-1 -- dmqctl topics delete orders",
-            self.ns
-        );
-        assert_eq!(self.shell.out(&within)?, "topic orders deleted\n");
+        self.opens_web_ui_signed_in()?;
+        assert_eq!(self.dmq("topics delete orders")?, "topic orders deleted\n");
         self.rejected("topics get orders", "UNKNOWN_TOPIC")
+    }
+
+    /// Follows the link as a browser would, and reads what the page reads.
+    fn opens_web_ui_signed_in(&self) -> anyhow::Result<()> {
+        let line = format!("exec kubectl-dmq ui --no-browser -n {}", self.ns);
+        let mut command = self.shell.command(&line);
+        let ui = Process::start(command.process_group(0), self.shell.dir().join("ui"))?;
+        prints(&ui, "/sign-in/")?;
+        let output = ui.output();
+        let link = output.lines().find(|line| line.starts_with("http"));
+        let link = link.context("no link")?;
+        let (base, _) = link.split_once("/sign-in/").context("no ticket")?;
+        let curl = |arguments: &str| self.shell.out(&format!("curl -s {arguments}"));
+        let page = curl(link)?;
+        let key = page.split('"').nth(1).context("no key")?;
+        assert!(curl(base)?.contains("page/main.js"));
+        let topics = format!("{base}/api/v1/metadata/topics");
+        assert!(curl(&format!("--oauth2-bearer {key} {topics}"))?.contains("orders"));
+        assert!(!curl(&topics)?.contains("orders"));
+        self.shell.out(&format!("kill -INT -- -{}", ui.id()))?;
+        Ok(())
     }
 
     fn keeps_watching_and_pauses(
@@ -156,7 +173,7 @@ impl User<'_> {
     fn uses_tls_inside_pod(&self) -> anyhow::Result<()> {
         let ns = self.ns;
         let line = format!(
-            "kubectl exec -n {ns} closed-0 -- dmqctl quorum members --url closed.{ns}.svc:8080 \
+            "kubectl exec -n {ns} closed-0 -- dmqctl quorum members --url closed:8080 \
              --ca-file /etc/dmq-tls-clients/ca.crt --token-file /etc/dmq-token/token"
         );
         until("the member responds", || {

@@ -33,6 +33,20 @@ pub(crate) struct Access {
     pub(crate) forwarded_host: Option<String>,
 }
 
+impl Access {
+    /// Returns a builder for an HTTP client that can connect to these addresses.
+    pub(crate) fn http(&self) -> reqwest::ClientBuilder {
+        let mut http = http_builder();
+        if let Some(tls) = &self.tls {
+            http = http.tls_backend_preconfigured(tls.clone());
+        }
+        if let Some(host) = &self.forwarded_host {
+            http = http.resolve(host, (Ipv4Addr::LOCALHOST, 0).into());
+        }
+        http
+    }
+}
+
 /// How up to date a read must be.
 #[derive(Clone, Copy)]
 pub(crate) enum Freshness {
@@ -257,14 +271,7 @@ fn advertised_url(asked: &str, member: &MemberResponse) -> Option<String> {
 }
 
 fn client(access: &Access) -> anyhow::Result<Client> {
-    let mut http = http_builder();
-    if let Some(tls) = &access.tls {
-        http = http.tls_backend_preconfigured(tls.clone());
-    }
-    if let Some(host) = &access.forwarded_host {
-        http = http.resolve(host, (Ipv4Addr::LOCALHOST, 0).into());
-    }
-    let mut client = Client::new(&access.urls)?.with_http(http)?;
+    let mut client = Client::new(&access.urls)?.with_http(access.http())?;
     if access.forwarded_host.is_some() {
         client = client.without_following();
     }

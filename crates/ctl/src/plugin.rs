@@ -9,6 +9,7 @@ mod rebuild;
 mod report;
 mod requests;
 mod status;
+mod ui;
 mod wait;
 
 use std::path::PathBuf;
@@ -55,6 +56,8 @@ pub(crate) struct Args {
 enum Command {
     /// Show the controller, members, current problems and recent events.
     Status(QuorumName),
+    /// Open the web UI in a browser, signed in.
+    Ui(ui::Command),
     #[command(flatten)]
     Metadata(Metadata),
     /// Inspect the listener for Apache Kafka brokers, rebuild the quorum from them, or confirm a
@@ -143,6 +146,7 @@ impl Args {
         };
         match self.command {
             Command::Status(_) => with_notice(options.timeout, status::run(&forwarder)).await,
+            Command::Ui(command) => Box::pin(command.run(&forwarder)).await,
             Command::Metadata(command) => {
                 let run = async {
                     let as_admin = command.needs_admin();
@@ -183,6 +187,7 @@ impl Command {
     fn name(&self) -> Option<&str> {
         match self {
             Self::Status(named)
+            | Self::Ui(ui::Command { named, .. })
             | Self::Export(named)
             | Self::Restart(named)
             | Self::Logs(Logs { named, .. })

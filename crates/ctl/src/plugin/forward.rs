@@ -61,6 +61,14 @@ impl Forwarder<'_> {
         )
     }
 
+    /// Opens a port-forward to the REST port of the controller or, failing that, of another node.
+    pub(super) async fn to_rest_port(&self) -> anyhow::Result<(Access, Forward)> {
+        let pods = self.candidates().await?;
+        let pod = pods.first().context("no pod is running")?;
+        let port = self.cluster.spec.service.rest_port;
+        self.access(pod, port, false).await
+    }
+
     /// Replaces a port-forward whenever it ends, as it does with its pod and on Ctrl-C. The local
     /// port stays the same, so the client's retries find the new one.
     pub(super) async fn keep_open(&self, mut forward: Forward) -> Infallible {
@@ -126,6 +134,16 @@ impl Forwarder<'_> {
         port: u16,
         as_admin: bool,
     ) -> anyhow::Result<ForwardedConnection> {
+        let (access, forward) = self.access(pod, port, as_admin).await?;
+        Ok((Connection::open(&access, self.options).await?, forward))
+    }
+
+    async fn access(
+        &self,
+        pod: &Value,
+        port: u16,
+        as_admin: bool,
+    ) -> anyhow::Result<(Access, Forward)> {
         let protection = pod["metadata"]["annotations"][annotation::PROTECTION].as_str();
         let protection: Value = serde_json::from_str(protection.unwrap_or("{}"))?;
         let has_tls = protection["clients"]
@@ -156,7 +174,7 @@ impl Forwarder<'_> {
             tls: tls.context("cannot load the quorum's client CA")?,
             forwarded_host: Some(host),
         };
-        Ok((Connection::open(&access, self.options).await?, forward))
+        Ok((access, forward))
     }
 
     async fn token(&self, is_needed: bool) -> anyhow::Result<Option<String>> {
