@@ -5,11 +5,19 @@
 #
 #   kubectl apply --filename manifests/examples/kafka.yaml
 #
-# Clients connect to kafka:9092, in plaintext and without authentication.
+# Clients connect to kafka:9092 with TLS, and log in with the Secret of a DmqUser.
 apiVersion: dmq.io/v1alpha1
 kind: DmqMetadataCluster
 metadata:
   name: meta
+  annotations:
+    # The operator generates the passwords of `admin` and `broker` in this Secret.
+    dmq.io/kafka-passwords: kafka-passwords
+    # It creates this CA, and keeps a certificate for these hosts in the Secret meta-broker-tls.
+    dmq.io/kafka-certificate: meta-broker-authority
+    dmq.io/kafka-certificate-hosts: kafka,kafka.{namespace}.svc,*.kafka-brokers.{namespace}.svc
+    # For the Secrets of DmqUsers.
+    dmq.io/kafka-bootstrap: SASL_SSL://kafka:9092
 spec:
   replicas: 3
   storage:
@@ -20,13 +28,15 @@ spec:
         size: 1Gi
   # Enables the controller listener with mutual TLS. The operator publishes what brokers need in
   # a ConfigMap and a Secret, both called meta-kafka.
-  kafka: {}
+  kafka:
+    superUsers: ["User:broker", "User:admin"]
   config:
-    # The controller would find this listener by itself. Naming it makes an election after an outage
-    # wait for a broker whose DNS record is stale.
-    # The protocol would otherwise be SSL, like that of the controller listener.
-    kafka.brokers.listener: PLAINTEXT
-    kafka.brokers.security-protocol: PLAINTEXT
+    # The controller's connection to the brokers.
+    kafka.brokers.listener: BROKER
+    kafka.brokers.ca-file: meta-broker-tls/ca.crt
+    kafka.brokers.sasl-mechanism: PLAIN
+    kafka.brokers.sasl-user: broker
+    kafka.brokers.sasl-password-file: kafka-passwords/broker
   pod:
     # Brokers are fenced if the controller is starved of CPU or evicted. The memory limit also sets
     # the state budget; see docs/reference/limits.md.
@@ -37,15 +47,25 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: kafka
+  name: kafka-config
 data:
   # The pod puts the properties that the operator publishes before these, and appends its own ID,
-  # address and rack.
+  # address and rack, and the passwords.
   server.properties: |
     process.roles=broker
-    listeners=PLAINTEXT://:9092
-    inter.broker.listener.name=PLAINTEXT
-    listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:PLAINTEXT
+    listeners=BROKER://:9092
+    inter.broker.listener.name=BROKER
+    listener.security.protocol.map=CONTROLLER:SSL,BROKER:SASL_SSL
+    listener.name.broker.ssl.keystore.type=PEM
+    listener.name.broker.ssl.keystore.location=/tmp/keystore.pem
+    listener.name.broker.ssl.truststore.type=PEM
+    listener.name.broker.ssl.truststore.location=/etc/kafka/tls/ca.crt
+    # PLAIN is for `broker` and `admin`, which must log in before any SCRAM user exists.
+    listener.name.broker.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512
+    listener.name.broker.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
+    sasl.mechanism.inter.broker.protocol=PLAIN
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+    super.users=User:broker;User:admin
     # A subdirectory, because Kafka rejects the lost+found directory at the root of a volume.
     log.dirs=/var/lib/kafka/data/log
     # Keep this equal to the cluster-wide value. A broker that rejects one dynamic config ignores
@@ -59,6 +79,12 @@ data:
     # expires, which takes about 10 seconds.
     socket.connection.setup.timeout.ms=2000
     socket.connection.setup.timeout.max.ms=4000
+  # For Kafka's tools. The pod adds the login of `admin`, and writes /tmp/client.properties.
+  client.properties: |
+    security.protocol=SASL_SSL
+    sasl.mechanism=PLAIN
+    ssl.truststore.type=PEM
+    ssl.truststore.location=/etc/kafka/tls/ca.crt
   # A recreated pod has a new IP address. By default, Java caches the old one for 30 seconds, and a
   # failed lookup for 10.
   java.security: |
@@ -161,11 +187,19 @@ spec:
             - /bin/sh
             - -ec
             - |
+              cat /etc/kafka/tls/tls.key /etc/kafka/tls/tls.crt > /tmp/keystore.pem
+              admin=$(cat /etc/kafka/passwords/admin) broker=$(cat /etc/kafka/passwords/broker)
+              login="org.apache.kafka.common.security.plain.PlainLoginModule required"
+              cat /etc/kafka/broker/client.properties - > /tmp/client.properties <<END
+              sasl.jaas.config=$login username="admin" password="$admin";
+              END
               cat /etc/kafka/dmq/broker.properties /etc/kafka/broker/server.properties - \
                 > /tmp/server.properties <<END
               node.id=${POD_NAME##*-}
-              advertised.listeners=PLAINTEXT://$POD_NAME.kafka-brokers.$POD_NAMESPACE.svc:9092
+              advertised.listeners=BROKER://$POD_NAME.kafka-brokers.$POD_NAMESPACE.svc:9092
               ${RACK:+broker.rack=$RACK}
+              listener.name.broker.plain.sasl.jaas.config=$login username="broker" \
+                password="$broker" user_broker="$broker" user_admin="$admin";
               END
               /opt/kafka/bin/kafka-storage.sh format --ignore-formatted \
                 --cluster-id="$CLUSTER_ID" --config /tmp/server.properties
@@ -242,12 +276,16 @@ spec:
             # The published properties refer to this path.
             - name: quorum-tls
               mountPath: /etc/kafka/dmq-tls
+            - name: tls
+              mountPath: /etc/kafka/tls
+            - name: passwords
+              mountPath: /etc/kafka/passwords
             - name: tmp
               mountPath: /tmp
       volumes:
         - name: config
           configMap:
-            name: kafka
+            name: kafka-config
         - name: quorum
           configMap:
             name: meta-kafka
@@ -255,11 +293,23 @@ spec:
           secret:
             secretName: meta-kafka
             defaultMode: 288 # 0440
+        - name: tls
+          secret:
+            secretName: meta-broker-tls
+            defaultMode: 288
+        - name: passwords
+          secret:
+            secretName: kafka-passwords
+            defaultMode: 288
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data
+        # This template is immutable, so Kubernetes rejects applying the file over a plaintext
+        # cluster from an earlier version of it, whose clients it would lock out.
+        annotations:
+          dmq.io/encrypted-replication: "true"
       spec:
         accessModes: [ReadWriteOnce]
         resources:

@@ -4,6 +4,7 @@
 
 mod cert_manager;
 mod chart;
+mod closed;
 #[path = "../kafka/driver.rs"]
 #[allow(dead_code, reason = "these tests choose where the driver runs")]
 mod driver;

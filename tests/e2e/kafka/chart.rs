@@ -17,7 +17,7 @@ type Step = fn(&mut Release) -> anyhow::Result<()>;
 
 const STEPS: [(&str, Step); 9] = [
     ("helm test, racks and sizes", check_installation),
-    ("securing the REST API", secure_rest_api),
+    ("issuing a token for the REST API", issue_token),
     ("changing a broker property", change_property),
     (
         "draining a node while another broker hangs",
@@ -91,10 +91,8 @@ fn check_installation(release: &mut Release) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Follows the guide for a release that exists already.
-fn secure_rest_api(release: &mut Release) -> anyhow::Result<()> {
+fn issue_token(release: &mut Release) -> anyhow::Result<()> {
     let before = release.broker_processes()?;
-    release.upgrade("quorum.tls.clients.mode=SelfManaged")?;
     let printed = release.run_guide("reader-token")?;
     ensure!(printed.contains("single"), "{printed}");
     let ca = release.shell.out("cat rest-ca.crt")?;

@@ -10,7 +10,7 @@ use super::release::{Release, block, issue_certificate, store_certificate, value
 use super::secret;
 use crate::entities::Entity;
 
-const GUIDE: &str = "docs/guides/topics-users-kubernetes.md";
+pub(super) const GUIDE: &str = "docs/guides/topics-users-kubernetes.md";
 const SECRET: &str = "shop-kafka-user";
 
 type Step = fn(&mut Release, &str) -> anyhow::Result<()>;
@@ -137,13 +137,18 @@ fn history(kafka: &Release) -> anyhow::Result<Vec<String>> {
     Ok(events.map(str::to_owned).collect())
 }
 
-fn connect(kafka: &mut Release, ns: &str) -> anyhow::Result<()> {
+/// Produces and consumes as the guide's user, which may not write to any other topic.
+pub(super) fn connect_as_shop(ns: &str) -> anyhow::Result<()> {
     start_client(ns, SECRET)?;
     expect_produce(ns, "orders", "first", None)?;
     let arguments = "--topic orders --group shop --from-beginning --max-messages 1";
     let printed = tool(ns, "", "consumer.ConsoleConsumer", arguments)?;
     ensure!(printed.lines().any(|it| it == "first"), "{printed}");
-    expect_produce(ns, "load", "denied", Some("TopicAuthorizationException"))?;
+    expect_produce(ns, "load", "denied", Some("TopicAuthorizationException"))
+}
+
+fn connect(kafka: &mut Release, ns: &str) -> anyhow::Result<()> {
+    connect_as_shop(ns)?;
     let history = history(kafka)?.join("\n");
     println!("{history}");
     ensure!(history.contains("/DmqTopic/orders") && history.contains("/DmqUser/shop"));

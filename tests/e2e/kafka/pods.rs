@@ -20,7 +20,7 @@ use super::driver::Driver;
 /// Built by `cargo xtask images --with-kafka`.
 pub(crate) const IMAGE: &str = "localhost/kafka:test";
 pub(super) const EXAMPLE: &str = "manifests/examples/kafka.yaml";
-const GUIDE: &str = "docs/guides/kafka-kubernetes.md";
+pub(super) const GUIDE: &str = "docs/guides/kafka-kubernetes.md";
 const CLIENT: &str = "client";
 pub(crate) const BOOTSTRAP: &str = "kafka:9092";
 
@@ -218,8 +218,8 @@ pub(crate) fn apply_all(ns: &str, objects: &[Value]) -> anyhow::Result<()> {
     apply(ns, &list.to_string()).map(drop)
 }
 
-/// Returns the example with the local image and smaller resources, and the client's manifests.
-pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
+/// Returns the example with the local image and smaller resources.
+pub(super) fn example() -> anyhow::Result<Vec<Value>> {
     let text = fs::read_to_string(checkout().join(EXAMPLE))?;
     let documents = text.split("\n---\n").map(serde_yaml::from_str);
     let objects = documents.collect::<Result<Vec<Value>, _>>();
@@ -230,8 +230,45 @@ pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
     pod["containers"][0]["image"] = json!(IMAGE);
     pod["containers"][0]["resources"] =
         json!({"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "1Gi"}});
+    Ok(objects)
+}
+
+/// Returns the example with a plaintext listener and no ACLs, and the client's manifests. `closed`
+/// tests the example as it is.
+pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
+    let mut objects = example()?;
+    objects[0]["metadata"]["annotations"] = json!({});
+    let spec = &mut objects[0]["spec"];
+    (spec["insecure"], spec["kafka"]) = (json!(true), json!({}));
+    spec["config"] =
+        json!({"kafka.brokers.listener": "BROKER", "kafka.brokers.security-protocol": "PLAINTEXT"});
+
+    let files = &mut objects[1]["data"];
+    let properties = files["server.properties"].as_str().context("no broker")?;
+    let lines = properties.lines();
+    let lines: Vec<_> = lines.filter(|it| !it.starts_with("authorizer.")).collect();
+    files["server.properties"] = json!(
+        lines
+            .join("\n")
+            .replace("BROKER:SASL_SSL", "BROKER:PLAINTEXT")
+            + "\n"
+    );
+    files["client.properties"] = json!("");
+
+    let brokers = objects.iter_mut().find(|it| it["kind"] == "StatefulSet");
+    let pod = &mut brokers.context("the example has no brokers")?["spec"]["template"]["spec"];
+    // The start script reads these files.
+    for volume in pod["volumes"].as_array_mut().context("no volumes")? {
+        if volume["name"] == "tls" || volume["name"] == "passwords" {
+            volume["secret"]["secretName"] = json!("unused");
+        }
+    }
     let client = client(pod);
     objects.extend(client);
+    objects.push(json!({
+        "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "unused"},
+        "stringData": {"tls.key": "-", "tls.crt": "-", "admin": "-", "broker": "-"},
+    }));
     Ok(objects)
 }
 

@@ -117,24 +117,32 @@ impl Release {
         Self::connect(ns, shell, replicas)
     }
 
-    /// Waits for the brokers, and starts the load.
+    /// Waits for the brokers, and starts the load as `admin`.
     pub(super) fn connect(ns: &str, shell: Shell, replicas: usize) -> anyhow::Result<Self> {
+        let mut release = Self::wait(ns, shell, replicas)?;
+        release.log_in()?;
+        release.start_load()?;
+        Ok(release)
+    }
+
+    /// Waits for the brokers.
+    pub(super) fn wait(ns: &str, shell: Shell, replicas: usize) -> anyhow::Result<Self> {
         let runtime = Runtime::new()?;
         let java = outside(Distribution::newest()?.java()).into();
         let driver = runtime.block_on(async { Driver::start_with(java, shell.dir()) })?;
         let quorum = Quorum::named(ns, "kafka-meta");
-        let mut release = Self {
+        let release = Self {
             quorum,
             shell,
             driver,
             runtime,
         };
         release.settle(replicas)?;
-        release.start_load(&node_addresses()?[0])?;
         Ok(release)
     }
 
-    fn start_load(&mut self, address: &str) -> anyhow::Result<()> {
+    /// Makes new clients use TLS, and log in as `admin`.
+    pub(super) fn log_in(&mut self) -> anyhow::Result<()> {
         let password = secret(&self.quorum, "kafka-passwords", "admin")?;
         let login = format!(
             "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"admin\" \
@@ -152,10 +160,18 @@ impl Release {
         ] {
             self.run(&["client-config", key, value])?;
         }
-        self.run(&[
-            "connect",
-            &format!("{address}:31090,{address}:31091,{address}:31092"),
-        ])?;
+        Ok(())
+    }
+
+    /// Makes new clients connect to the three node ports that start at this one.
+    pub(super) fn bootstrap(&mut self, first: u16) -> anyhow::Result<()> {
+        let address = node_addresses()?.remove(0);
+        let servers = [0, 1, 2].map(|id| format!("{address}:{}", first + id));
+        self.run(&["connect", &servers.join(",")]).map(drop)
+    }
+
+    pub(super) fn start_load(&mut self) -> anyhow::Result<()> {
+        self.bootstrap(31090)?;
         self.plugin("topics create load --replica-assignment 0:1:2,1:2:0,2:0:1")?;
         // This must not block any of the restarts.
         self.plugin("topics create single --replica-assignment 2")?;

@@ -1,6 +1,8 @@
 //! Upgrades the previous release's operator and `dmq-kafka` chart under load, while a job drains a
 //! quarantined broker. Then it renews the brokers' certificate, and scrapes them.
 
+mod open;
+
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
