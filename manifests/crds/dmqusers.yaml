@@ -40,7 +40,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them all.
+        description: A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them, but keeps the ACLs that deny.
         properties:
           metadata:
             properties:

@@ -301,13 +301,13 @@ fn unschedulable_pod_blocks_rollout(quorum: &Quorum, load: &Load) -> anyhow::Res
 /// state. No controller is left to approve a restart.
 fn raised_memory_limit_revives_killed_nodes(quorum: &Quorum, load: Load) -> anyhow::Result<()> {
     let ns = quorum.namespace();
-    let (leader, _) = quorum.leader()?;
+    let shell = dmq_harness::terminal::Shell::new("")?;
     // 120,000 partitions take about 40 MiB.
     for number in 0..12 {
         let topic = format!("large-{number}");
-        let exec = ["exec", &leader, "-n", ns, "--", "dmqctl"];
-        let create = ["topics", "create", &topic, "-p", "10000", "-r", "1"];
-        kubectl(&[&exec[..], &create[..]].concat())?;
+        shell.out(&format!(
+            "kubectl dmq topics create {topic} -p 10000 -r 1 -n {ns}"
+        ))?;
     }
     load.stop()?;
     let limited = |memory: &str| {

@@ -162,10 +162,12 @@ const UPGRADE: Steps = &[
 
 const SECURE: Steps = &[
     ("accounts", Custom(on_single_node)),
-    ("permissive", Run),
+    ("tokens", Run),
     ("credentials", Run),
-    ("enforce", Custom(enforce_authentication)),
     ("verify", Prints("The certificate for clients is valid")),
+    ("insecure", Custom(open_quorum)),
+    ("permissive", Run),
+    ("enforce", Custom(enforce_authentication)),
     ("rotate-token", Run),
     ("new-token", Run),
     ("rotate-ca", Run),
@@ -426,16 +428,11 @@ fn check_health(session: &Session, block: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs the backup script for quorums outside Kubernetes through a port-forward.
+/// Runs the backup script for quorums outside Kubernetes. An earlier block made `dmqctl` run inside
+/// a pod, where only `/tmp` is writable.
 fn report_backup(session: &Session, block: &str) -> anyhow::Result<()> {
-    let (leader, _) = session.quorum.leader()?;
-    let (_forward, address) = session.quorum.forward(&leader)?;
-    session.run(&format!(
-        "kubectl get secret meta-operator-token -o jsonpath='{{.data.token}}' | base64 -d > token
-         NODE=http://{address} TOKEN_FILE=token TEXTFILE_DIR=."
-    ))?;
-    // An earlier block made `dmqctl` run inside a pod.
-    session.run(&format!("(\nunset -f dmqctl\n{block}\n)"))?;
+    let block = block.replace("quorum-", "/tmp/quorum-");
+    session.run(&format!("TEXTFILE_DIR=.\n{block}"))?;
     session.prints("cat dmq.prom", "dmq_backup_success_timestamp_seconds")
 }
 
@@ -478,6 +475,13 @@ fn approve_upgrade(session: &Session, block: &str) -> anyhow::Result<()> {
         );
     }
     Ok(())
+}
+
+/// Checks that the opt-out opens the quorum, and that its status says so.
+fn open_quorum(session: &Session, block: &str) -> anyhow::Result<()> {
+    session.run(block)?;
+    session.run("kubectl exec meta-0 -- dmqctl topics list")?;
+    session.prints("kubectl dmq status || true", "docs/guides/secure")
 }
 
 /// Checks that the account from the guide's first step is accepted and an invalid token is not.

@@ -24,6 +24,7 @@ fn quorum_survives_full_lifecycle() -> anyhow::Result<()> {
     let operator = Operator::install()?;
     let namespace = Namespace::new("e2e-story")?;
     let (quorum, load) = start_and_fail_over(&namespace)?;
+    crate::stranger::is_denied(&quorum)?;
     quorum.reapply(&format!("{SPEC}\n{STABLE_LEADER}"))?;
     new_image_is_rolled_out(&quorum, &load)?;
     config_rollout_survives_operator_crash(&operator, &quorum, &load)?;
@@ -504,6 +505,10 @@ fn cluster_is_deleted_and_recreated(operator: &Operator, quorum: &Quorum) -> any
         [
             "configmap/meta-identity-1",
             "configmap/meta-voters-1",
+            "secret/meta-client-ca",
+            "secret/meta-clients-authority",
+            "secret/meta-mounted-accounts",
+            "secret/meta-mounted-clients",
             "secret/meta-mounted-peers",
             "secret/meta-operator-token",
             "secret/meta-peers-authority",

@@ -27,6 +27,7 @@ mod replace;
 mod restore;
 mod scale;
 mod secure;
+mod stranger;
 mod tour;
 mod upgrade;
 mod volumes;

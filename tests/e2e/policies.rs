@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi}
+  insecure: true
   compat: {dmqJava: {jwtSecret: the-tokens-of-this-test-have-this-key}}
   updateStrategy: {minReadySeconds: 1}";
 

@@ -9,7 +9,9 @@ use dmq_api::client::{http_builder, trusting};
 use dmq_harness::kube::{
     CertManager, Load, Namespace, Operator, Quorum, apply, get, kubectl, start_s3, until,
 };
-use dmq_operator::certificates::{authority_of, bundle, issue, new_authority, value};
+use dmq_operator::certificates::{
+    InSecret as _, authority_of, bundle, issue, new_authority, value,
+};
 use dmq_operator::observed::Bundle;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
@@ -54,7 +56,7 @@ fn tls_and_accounts_are_enabled_rotated_and_disabled_under_load() -> anyhow::Res
     let quorum = Quorum::apply(
         ns,
         "meta",
-        &format!("{SPEC}\n  tls: {{peers: {{mode: Disabled}}}}"),
+        &format!("{SPEC}\n  insecure: true\n  tls: {{peers: {{mode: Disabled}}}}"),
     )?;
     quorum.wait_settled()?;
     let scenario = Scenario { operator, quorum };

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, bail};
 use dmq_harness::checkout;
-use dmq_harness::kube::{Operator, kubectl, until};
+use dmq_harness::kube::{Operator, Quorum, kubectl, until};
 use dmq_harness::local::page_blocks;
 
 /// Returns the lines of the code block with this tag.
@@ -75,6 +75,7 @@ fn kubernetes_tour_commands_succeed() -> anyhow::Result<()> {
         "{}",
         output[3]
     );
+    crate::stranger::is_denied(&Quorum::named("default", "meta"))?;
     let term = |table: &str| -> Option<i64> {
         table
             .lines()

@@ -14,7 +14,8 @@ use serde_json::{Value, json};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
-  updateStrategy: {type: Supervised, minReadySeconds: 1}";
+  updateStrategy: {type: Supervised, minReadySeconds: 1}
+  insecure: true";
 /// The image that contains the first release.
 const FIRST: &str = "  image: {tag: 0.0.9}";
 /// Its version must differ from this build's, or the upgrade would replace no pod.
@@ -50,10 +51,20 @@ fn first_release_upgrades_to_current_build_under_load() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Starts with the previous version's chart, CRDs, operator and nodes.
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
-fn previous_version_operator_and_quorum_upgrade_without_losing_writes() -> anyhow::Result<()> {
+fn previous_version_open_quorum_upgrades_without_losing_writes() -> anyhow::Result<()> {
+    upgrade_from_previous_version(None)
+}
+
+#[test]
+#[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
+fn previous_version_secured_quorum_upgrades_without_losing_writes() -> anyhow::Result<()> {
+    upgrade_from_previous_version(Some("auth: {}\n  tls: {clients: {}}"))
+}
+
+/// Starts with the previous version's chart, CRDs, operator and nodes.
+fn upgrade_from_previous_version(security: Option<&str>) -> anyhow::Result<()> {
     let operator = Operator::install()?;
     let sources = tempfile::tempdir()?;
     PREVIOUS.extract("charts/dmq-operator", sources.path())?;
@@ -62,6 +73,7 @@ fn previous_version_operator_and_quorum_upgrade_without_losing_writes() -> anyho
     let namespace = Namespace::new("e2e-release")?;
     let ns = namespace.name();
     let spec = SPEC.replace("type: Supervised, ", "");
+    let spec = spec.replace("insecure: true", security.unwrap_or_default());
     let spec = format!("{spec}\n  backup: {{destination: {}}}", start_s3(ns)?);
     // Without `spec.version`, the quorum runs the same release as the operator.
     let quorum = Quorum::apply(ns, "meta", &spec)?;
@@ -70,7 +82,8 @@ fn previous_version_operator_and_quorum_upgrade_without_losing_writes() -> anyho
     let backup = back_up(ns, "before")?;
 
     let topics = create_topics_during(&quorum, || {
-        upgrade_operator_only(&operator, &quorum, &spec)?;
+        upgrade_operator_only(&operator, &quorum, &spec, security.is_none())?;
+        let spec = format!("{spec}\n  insecure: {}", security.is_none());
         load.wait_more(200)?;
         upgrade_and_roll_back_nodes(&quorum, &spec)?;
         upgrade_nodes(&quorum, &spec)
@@ -158,13 +171,34 @@ fn create_topics_during(
     })
 }
 
-/// The new operator must adopt a quorum with a pinned version without restarting its pods.
-fn upgrade_operator_only(operator: &Operator, quorum: &Quorum, spec: &str) -> anyhow::Result<()> {
+/// The new operator must adopt a quorum with a pinned version without restarting its pods. It must
+/// leave an open one alone, whatever its version, until the spec says that it may stay open.
+fn upgrade_operator_only(
+    operator: &Operator,
+    quorum: &Quorum,
+    spec: &str,
+    is_open: bool,
+) -> anyhow::Result<()> {
     let pinned = format!("{spec}\n  version: {}", PREVIOUS.version);
     quorum.reapply(&pinned)?;
     quorum.wait_settled()?;
     let before = quorum.pod_uids()?;
     operator.replace_with(&chart("dmq-operator"))?;
+    if is_open {
+        quorum.reapply(spec)?;
+        quorum.wait_described(&["Set spec.insecure to true", "secure-kubernetes.md"])?;
+        quorum.wait_status("the latest spec is stalled", |status| {
+            let generation = quorum
+                .object()
+                .map(|it| it["metadata"]["generation"].clone());
+            generation.is_ok_and(|it| it == status["observedGeneration"])
+        })?;
+        let template = &get(&["sts", "meta", "-n", quorum.namespace()])?["spec"]["template"];
+        let image = template["spec"]["containers"][0]["image"].as_str();
+        assert!(image.is_some_and(|it| it.ends_with(PREVIOUS.version)));
+        assert_eq!(quorum.pod_uids()?, before, "no pod must be restarted");
+        return Ok(());
+    }
     // Only the new operator can observe this generation. The change does not affect the pods.
     quorum.reapply(&format!(
         "{pinned}\n  recovery: {{replaceAfterSeconds: 901}}"
@@ -203,6 +237,8 @@ fn upgrade_nodes(quorum: &Quorum, spec: &str) -> anyhow::Result<()> {
         !shown.contains("Set spec.pod.resources.requests"),
         "{shown}"
     );
+    let is_open = quorum.object()?["spec"]["insecure"] == true;
+    assert_eq!(shown.contains("docs/guides/secure"), is_open, "{shown}");
     until("the feature level is the highest supported one", || {
         let features = quorum.read("meta", "/features")?;
         Ok((features["featureLevel"] == features["supportedMax"]).then_some(()))

@@ -166,8 +166,12 @@ pub struct DmqMetadataClusterSpec {
     /// TLS for peer and client connections.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
-    /// Authentication for the REST API. If omitted, all endpoints except the admin endpoints are
-    /// open to unauthenticated clients.
+    /// If true, the REST API needs no token unless `auth` is set, and is served in plaintext unless
+    /// `tls.clients` is set. Any client can then read and write, except on the admin endpoints.
+    #[serde(default)]
+    pub insecure: bool,
+    /// Authentication for the REST API. If omitted, clients need a token, unless `insecure` is set.
+    /// The Secret `<name>-operator-token` has the admin token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auth: Option<Auth>,
     /// Compatibility with other protocols.
@@ -254,6 +258,7 @@ impl Default for DmqMetadataClusterSpec {
             backup: None,
             monitoring: None,
             tls: None,
+            insecure: false,
             auth: None,
             compat: None,
             kafka: None,

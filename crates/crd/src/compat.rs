@@ -11,8 +11,8 @@ use crate::store::SecretRef;
 #[serde(rename_all = "camelCase", default)]
 pub struct Compat {
     /// Enables support for unmodified DMQ Java brokers and clients, and writes their
-    /// `services.json` to the ConfigMap `<name>-java-services`. Adding or removing this field
-    /// triggers a rolling restart.
+    /// `services.json` to the ConfigMap `<name>-java-services`. Requires `insecure`. Adding or
+    /// removing this field triggers a rolling restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dmq_java: Option<DmqJava>,
 }

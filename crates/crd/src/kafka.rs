@@ -198,7 +198,10 @@ pub(crate) fn spec_rules(schema: &mut Schema) {
         Violation::Forbidden("kafka.listener-name cannot be changed, because brokers depend on it"),
     );
     let has_users = is_set("self", KAFKA_SASL_PLAIN_USERS_FILE.path);
-    let has_accounts = "(has(self.auth) && self.auth.required)";
+    let has_accounts = "(has(self.auth) ? self.auth.required : !self.insecure)";
+    // The operator checks the default. A rule would make stored resources invalid, and Kubernetes
+    // 1.29 would then reject their status.
+    let asks_for_accounts = "(has(self.auth) && self.auth.required)";
     for (expression, message) in [
         (
             "!(self.kafka.port in [self.service.restPort, self.service.raftPort, 8090, 8091, 8092, 8093])"
@@ -206,7 +209,7 @@ pub(crate) fn spec_rules(schema: &mut Schema) {
             "kafka.port must differ from restPort, raftPort and the reserved ports 8090 to 8093",
         ),
         (
-            format!("self.kafka.tls.mode != 'Disabled' || !{has_accounts}"),
+            format!("self.kafka.tls.mode != 'Disabled' || !{asks_for_accounts}"),
             "kafka.tls.mode must not be Disabled while auth is required, because the listener \
              would bypass authentication",
         ),

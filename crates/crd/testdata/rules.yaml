@@ -413,11 +413,12 @@
 - at: spec
   says: "the SASL mechanism PLAIN requires auth with required: true, or kafka.sasl-plain-users-file"
   bad:
-    - {kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}
+    - {insecure: true, kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}
     - {auth: {required: false}, kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}
   good:
+    - {kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}
     - {auth: {}, kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}
-    - {config: {kafka.sasl-plain-users-file: users/all}, kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}
+    - {insecure: true, config: {kafka.sasl-plain-users-file: users/all}, kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}
 - at: spec
   says: "kafka.listener-name cannot be changed, because brokers depend on it"
   old: {kafka: {}}

@@ -4,7 +4,8 @@
 //!
 //! Start with [`Desired`], then read:
 //!
-//! - `effective` (the spec with defaults applied) and `config` (the node config file)
+//! - `effective` and `secure_defaults` (the spec with defaults applied), and `config` (the node
+//!   config file)
 //! - `stateful_set`, which uses `pod`, `node`, `sidecar`, `requests` and `security_context`, and
 //!   `digest`
 //! - `services`, `policy`, `security`, `monitoring`, `java` and `kafka`
@@ -32,6 +33,7 @@ mod replication;
 mod requests;
 mod restore;
 mod retention;
+mod secure_defaults;
 mod security;
 mod security_context;
 mod services;
@@ -68,6 +70,7 @@ pub use self::pod::KUBECTL_RESTARTED_AT;
 pub use self::replication::has_default_replication;
 pub use self::requests::has_default_requests;
 pub use self::retention::first_uid;
+pub use self::secure_defaults::{apply_secure_defaults, has_secure_defaults, undeclared_openings};
 pub use self::security::{certificate_resource, service_host};
 pub use self::task::{TASK_CONTAINERS, Task};
 pub use self::validation::invalid;

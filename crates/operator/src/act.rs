@@ -62,6 +62,7 @@ impl<'a> Actor<'a> {
             .with_forwarding(observation.all_forward)
             .with_default_requests(observation.default_requests)
             .with_default_replication(observation.default_replication)
+            .with_secure_defaults(observation.secure_defaults)
             .with_protection(crate::plan::protection(observed));
         Self {
             context,

@@ -201,6 +201,7 @@ pub(crate) fn observation(ready: [bool; 3]) -> Observation {
         lost_restart_annotation: None,
         default_requests: false,
         default_replication: false,
+        secure_defaults: false,
         all_forward: false,
         token: None,
         secrets: crate::observe::Secrets::default(),

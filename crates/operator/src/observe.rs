@@ -67,6 +67,8 @@ pub struct Observation {
     pub default_requests: bool,
     /// Whether Kafka's topics get three replicas by default.
     pub default_replication: bool,
+    /// Whether a token and TLS are required by default. `state` has the spec with those defaults.
+    pub secure_defaults: bool,
     /// The operator's admin token, if it exists.
     pub token: Option<Token>,
     /// TLS and account Secrets.
@@ -193,11 +195,16 @@ fn partial_observation(
     access: Access,
     member_client: Arc<MemberClient>,
 ) -> (Observation, Vec<Target>) {
-    let cluster = Arc::new(first.cluster);
+    let mut cluster = first.cluster;
     let port = cluster.spec.service.rest_port;
     let (identity, set) = (first.identity.as_ref(), first.stateful_set.as_ref());
     let owner = set.and_then(ResourceExt::uid);
     let pods = convert::pods(&first.pods, owner.as_deref().unwrap_or_default());
+    let security = security::of_pods(set, &first.pods, &pods);
+    let secure_defaults = desired::has_secure_defaults(identity, &security);
+    if secure_defaults {
+        desired::apply_secure_defaults(&mut cluster.spec);
+    }
     let with_tls = pods_with_tls(&first.pods);
     let url =
         |pod: &Pod| member_client::url(pod.ip.as_deref()?, port, with_tls.contains(&pod.name));
@@ -218,6 +225,7 @@ fn partial_observation(
     let settings = desired::kept_settings(identity, settings);
     let mut invalid = desired::invalid(&cluster, &settings);
     invalid.extend(desired::restore_conflict(identity, &cluster));
+    invalid.extend(desired::undeclared_openings(&cluster));
     let all_pods = first.pods.iter().chain(&first.tasks);
     let default_replication =
         desired::has_default_replication(&cluster, identity, set, &first.pods);
@@ -229,7 +237,7 @@ fn partial_observation(
         recovery: desired::parse_recovery(identity),
         voters: desired::parse_voters(first.voters.as_ref()),
         token: first.token.is_some(),
-        security: security::of_pods(set, &first.pods, &pods),
+        security,
         stateful_set: set.map(convert::stateful_set),
         claims,
         tasks: convert::tasks(&first.tasks, cluster.object_uid()),
@@ -243,7 +251,7 @@ fn partial_observation(
         missing: Vec::new(),
         members: BTreeMap::new(),
         leader: None,
-        cluster,
+        cluster: Arc::new(cluster),
     };
     let observation = Observation {
         size: plan::size(&observed),
@@ -253,6 +261,7 @@ fn partial_observation(
         all_forward: false,
         default_requests: desired::has_default_requests(identity, set, &first.pods),
         default_replication,
+        secure_defaults,
         state: observed,
         resources: first.resources,
         token: first.token,

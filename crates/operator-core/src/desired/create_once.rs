@@ -24,6 +24,8 @@ const CLUSTER_DOMAIN: &str = "clusterDomain";
 pub(super) const DEFAULT_REQUESTS: &str = "defaultRequests";
 /// Key that is present if the quorum gives Kafka's topics three replicas by default.
 pub(super) const DEFAULT_REPLICATION: &str = "defaultReplication";
+/// Key that is present if the quorum requires a token and TLS by default.
+pub(super) const SECURE_DEFAULTS: &str = "secureDefaults";
 /// Key for the ordinal of the pod whose volume a forced recovery started from.
 const SURVIVOR: &str = "survivor";
 /// Key for the UIDs of the other members' log PVCs.
@@ -58,6 +60,7 @@ impl Desired<'_> {
         let defaults = [
             self.default_requests.then_some(DEFAULT_REQUESTS),
             self.default_replication.then_some(DEFAULT_REPLICATION),
+            self.secure_defaults.then_some(SECURE_DEFAULTS),
         ];
         let defaults = defaults.into_iter().flatten();
         let defaults = defaults.map(|key| (key.to_owned(), "true".to_owned()));

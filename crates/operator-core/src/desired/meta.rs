@@ -51,6 +51,7 @@ pub struct Desired<'a> {
     pub(super) all_forward: bool,
     pub(super) default_requests: bool,
     pub(super) default_replication: bool,
+    pub(super) secure_defaults: bool,
     pub(super) protection: Protection,
 }
 
@@ -71,6 +72,7 @@ impl<'a> Desired<'a> {
             all_forward: false,
             default_requests: false,
             default_replication: false,
+            secure_defaults: false,
             protection: Protection::default(),
         }
     }
@@ -114,6 +116,15 @@ impl<'a> Desired<'a> {
     pub fn with_default_replication(self, default_replication: bool) -> Self {
         Self {
             default_replication,
+            ..self
+        }
+    }
+
+    /// Sets whether a token and TLS are required by default; see [`super::has_secure_defaults`].
+    #[must_use]
+    pub fn with_secure_defaults(self, secure_defaults: bool) -> Self {
+        Self {
+            secure_defaults,
             ..self
         }
     }

@@ -188,8 +188,8 @@ impl Desired<'_> {
         .collect()
     }
 
-    /// Returns the settings for peer TLS and the Kafka listener as environment variables. Releases
-    /// that predate them must still start, and they ignore unknown variables.
+    /// Returns the settings for peer TLS, the Kafka listener and open ports as environment
+    /// variables. Releases that predate them must still start, and they ignore unknown variables.
     pub(super) fn protection_variables(&self) -> Vec<EnvVar> {
         let variable = |(setting, value): (Setting, String)| EnvVar {
             name: setting.environment_variable(),
@@ -197,11 +197,22 @@ impl Desired<'_> {
             value: Some(value.replace('$', "$$")),
             value_from: None,
         };
+        let insecure = (table::INSECURE, true.to_string());
         self.tls_settings(TlsPort::Peers)
             .into_iter()
             .chain(self.kafka_settings())
+            .chain(self.has_open_port().then_some(insecure))
             .map(variable)
             .collect()
+    }
+
+    /// Whether new pods admit a client without credentials, as they may also do while TLS or
+    /// accounts are being rolled out.
+    fn has_open_port(&self) -> bool {
+        !self.protection.accounts
+            || self.protection.peers != TlsMode::Required
+            || self.protection.kafka == Some(TlsMode::Disabled)
+            || self.cluster.dmq_java().is_some()
     }
 
     /// Returns the REST TLS and authentication settings as flags. Releases that predate them reject

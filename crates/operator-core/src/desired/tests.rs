@@ -13,6 +13,7 @@ mod requests;
 mod restore;
 mod retention;
 mod rules;
+mod secure_defaults;
 mod security_context;
 mod sidecar;
 mod task;

@@ -83,6 +83,7 @@ spec:
               hibernate: false
               image:
                 pullPolicy: IfNotPresent
+              insecure: false
               networkPolicy:
                 enabled: true
               pod: {}
@@ -121,7 +122,7 @@ spec:
             description: "A DMQ metadata quorum: 1, 3, 5 or 7 nodes that use Raft to elect a controller and store the metadata of a DMQ cluster."
             properties:
               auth:
-                description: Authentication for the REST API. If omitted, all endpoints except the admin endpoints are open to unauthenticated clients.
+                description: Authentication for the REST API. If omitted, clients need a token, unless `insecure` is set. The Secret `<name>-operator-token` has the admin token.
                 properties:
                   required:
                     default: true
@@ -626,7 +627,7 @@ spec:
                 description: Compatibility with other protocols.
                 properties:
                   dmqJava:
-                    description: Enables support for unmodified DMQ Java brokers and clients, and writes their `services.json` to the ConfigMap `<name>-java-services`. Adding or removing this field triggers a rolling restart.
+                    description: Enables support for unmodified DMQ Java brokers and clients, and writes their `services.json` to the ConfigMap `<name>-java-services`. Requires `insecure`. Adding or removing this field triggers a rolling restart.
                     properties:
                       brokers:
                         default: []
@@ -772,6 +773,10 @@ spec:
                 - fieldPath: .digest
                   messageExpression: "\"digest is '\" + self.digest + \"', but must be sha256: followed by 64 hexadecimal digits\""
                   rule: "!has(self.digest) || self.digest.matches('^sha256:[a-f0-9]{64}$')"
+              insecure:
+                default: false
+                description: If true, the REST API needs no token unless `auth` is set, and is served in plaintext unless `tls.clients` is set. Any client can then read and write, except on the admin endpoints.
+                type: boolean
               kafka:
                 description: Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the defaults. The brokers' settings are published in the ConfigMap and the Secret `<name>-kafka`. Requires feature level 6. Adding this field triggers a rolling restart, and it cannot be removed.
                 properties:
@@ -2292,7 +2297,7 @@ spec:
                 description: TLS for peer and client connections.
                 properties:
                   clients:
-                    description: TLS for the REST API. The CAs that clients must trust are published in the Secret `<name>-client-ca`. If omitted, the API is served in plaintext.
+                    description: TLS for the REST API. The CAs that clients must trust are published in the Secret `<name>-client-ca`. Defaults to `SelfManaged`, unless `insecure` is set or the quorum was created before 0.7.0.
                     properties:
                       allowPlaintext:
                         default: false
@@ -2581,7 +2586,7 @@ spec:
             - message: kafka.tls.mode must not be Disabled while auth is required, because the listener would bypass authentication
               rule: "!has(self.kafka) || self.kafka.tls.mode != 'Disabled' || !(has(self.auth) && self.auth.required)"
             - message: "the SASL mechanism PLAIN requires auth with required: true, or kafka.sasl-plain-users-file"
-              rule: "!has(self.kafka) || !has(self.kafka.saslMechanisms) || !('PLAIN' in self.kafka.saslMechanisms) || (has(self.auth) && self.auth.required) || (has(self.config) && 'kafka.sasl-plain-users-file' in self.config)"
+              rule: "!has(self.kafka) || !has(self.kafka.saslMechanisms) || !('PLAIN' in self.kafka.saslMechanisms) || (has(self.auth) ? self.auth.required : !self.insecure) || (has(self.config) && 'kafka.sasl-plain-users-file' in self.config)"
             - message: kafka.clients requires networkPolicy.enabled
               rule: "!has(self.kafka) || self.networkPolicy.enabled || !(has(self.kafka.clients) && size(self.kafka.clients) > 0)"
           status:

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::proxy;
+use super::rest::Access;
 use super::tools::{apply, kubectl};
 use super::wait::until;
 use crate::load::Line;
@@ -28,8 +29,16 @@ pub struct Report {
 }
 
 impl Load {
-    /// Starts writing to `http://<target>:8080` and waits for the first acknowledgements.
+    /// Starts writing to the Service `target`, which is `<name>-controller`, and waits for the first
+    /// acknowledgements. Uses TLS and the admin token if the quorum requires them.
     pub fn start(namespace: &str, pod: &str, target: &str) -> anyhow::Result<Self> {
+        let name = target.trim_end_matches("-controller");
+        let access = until("the quorum has pods", || {
+            Access::of(namespace, name).map(Some)
+        })?;
+        if access.requires_tls {
+            return Self::start_secure(namespace, pod, name, &format!("{name}-operator-token"));
+        }
         Self::run(
             namespace,
             pod,

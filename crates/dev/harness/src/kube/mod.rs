@@ -14,6 +14,7 @@ mod namespace;
 mod operator;
 mod proxy;
 mod quorum;
+mod rest;
 mod signal;
 mod store;
 mod tools;

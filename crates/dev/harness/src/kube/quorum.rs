@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::Duration;
 
+use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::proxy;
+use super::rest::{self, Access, Target};
 use super::tools::{apply, get, kubectl};
 use super::wait::until;
 
@@ -198,49 +199,46 @@ impl Quorum {
             .collect())
     }
 
-    /// Reads a REST path from a Service through the API server proxy.
+    /// Reads a REST path from a Service.
     pub fn read(&self, service: &str, path: &str) -> anyhow::Result<Value> {
-        let path = format!(
-            "/api/v1/namespaces/{}/services/{service}:rest/proxy/api/v1/metadata{path}",
-            self.namespace
-        );
         // A Service's endpoints lag slightly behind its pods.
-        until("the Service has an endpoint", || match proxy::read(&path) {
-            Err(error) if error.to_string().contains("no endpoints available") => Err(error),
-            response => Ok(Some(response)),
+        let is_unrouted = |error: &anyhow::Error| {
+            let text = error.to_string();
+            text.contains("no endpoints available") || text.contains("kubectl")
+        };
+        until("the Service has an endpoint", || {
+            match self.send(Method::GET, Target::Service(service), path, "") {
+                Err(error) if is_unrouted(&error) => Err(error),
+                response => Ok(Some(response)),
+            }
         })?
     }
 
-    /// Sends one POST request to the controller through the API server proxy, without retrying.
+    /// Sends one POST request to the controller, without retrying.
     pub fn post(&self, path: &str, body: &Value) -> anyhow::Result<Value> {
-        let path = format!(
-            "/api/v1/namespaces/{}/services/{}-controller:rest/proxy/api/v1/metadata{path}",
-            self.namespace, self.name
-        );
-        let response = proxy::send("POST", &path, &body.to_string())?;
-        Ok(serde_json::from_str(&response)?)
+        let (service, body) = (format!("{}-controller", self.name), body.to_string());
+        self.send(Method::POST, Target::Service(&service), path, &body)
     }
 
-    /// Reads a REST path from one pod through the API server proxy.
+    /// Reads a REST path from one pod.
     pub fn read_pod(&self, pod: &str, path: &str) -> anyhow::Result<Value> {
-        let path = format!(
-            "/api/v1/namespaces/{}/pods/{pod}:8080/proxy/api/v1/metadata{path}",
-            self.namespace
-        );
-        proxy::read(&path)
+        self.send(Method::GET, Target::Pod(pod), path, "")
+    }
+
+    fn send(
+        &self,
+        method: Method,
+        to: Target<'_>,
+        path: &str,
+        body: &str,
+    ) -> anyhow::Result<Value> {
+        Access::of(&self.namespace, &self.name)?.send(method, to, path, body)
     }
 
     /// Forwards a local port to a pod's REST port. Returns the `kubectl port-forward` process,
     /// which exits on drop, and the local address.
     pub fn forward(&self, pod: &str) -> anyhow::Result<(std::process::Child, String)> {
-        proxy::start(&[
-            "port-forward",
-            "--address=127.0.0.1",
-            "-n",
-            &self.namespace,
-            pod,
-            ":8080",
-        ])
+        rest::forward(&self.namespace, pod)
     }
 
     /// Checks that all members have the same state, using the hashes that they keep for recent

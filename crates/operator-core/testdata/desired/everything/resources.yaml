@@ -376,6 +376,8 @@ spec:
               fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
         - name: DMQ_SERVER_CONTROLLER_PORT
           value: "8091"
+        - name: DMQ_INSECURE
+          value: "true"
         - name: RUST_BACKTRACE
           value: "1"
         image: >-

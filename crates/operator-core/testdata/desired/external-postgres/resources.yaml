@@ -336,6 +336,8 @@ spec:
             secretKeyRef:
               key: username
               name: meta-database
+        - name: DMQ_INSECURE
+          value: "true"
         image: ghcr.io/dmq-io/dmq-metadata:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:

@@ -422,6 +422,8 @@ spec:
           value: /etc/dmq-tls-kafka/tls.key
         - name: DMQ_TLS_KAFKA_CA_FILE
           value: /etc/dmq-tls-kafka/ca.crt
+        - name: DMQ_INSECURE
+          value: "true"
         image: ghcr.io/dmq-io/dmq-metadata:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:

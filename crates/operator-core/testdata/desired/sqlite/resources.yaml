@@ -329,6 +329,8 @@ spec:
               fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
         - name: DMQ_SERVER_CONTROLLER_PORT
           value: "8091"
+        - name: DMQ_INSECURE
+          value: "true"
         image: ghcr.io/dmq-io/dmq-metadata:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:

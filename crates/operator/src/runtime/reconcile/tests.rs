@@ -58,6 +58,7 @@ async fn new_resource_gets_its_status_and_identity_first() {
     assert!(writes[0].is("PATCH", status), "{:?}", writes[0]);
     assert_eq!(writes[0].body["metadata"]["resourceVersion"], "100");
     assert!(writes[1].is("POST", "/api/v1/namespaces/n/configmaps"));
+    assert_eq!(writes[1].body["data"]["secureDefaults"], "true");
     assert_eq!(writes[1].body["metadata"]["name"], "meta-identity-1");
     assert_eq!(
         writes[1].body["data"]["clusterUid"],
@@ -99,8 +100,11 @@ async fn unchanged_status_is_not_written() {
     );
 }
 
-#[tokio::test]
-async fn changed_cluster_domain_does_not_change_host_names() {
+/// Reconciles this spec for a quorum that 0.6.0 created, and returns the writes.
+async fn reconcile_older_quorum(spec: Value) -> Vec<ApiRequest> {
+    let mut resource = object(&json!({}));
+    resource["spec"] = spec;
+    let stored = resource.clone();
     let identity = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "immutable": true,
         "metadata": {"name": "meta-identity-1", "namespace": "n", "uid": "identity", "resourceVersion": "7"},
@@ -110,7 +114,7 @@ async fn changed_cluster_domain_does_not_change_host_names() {
         },
     });
     let api = Api::new(move |sent| match sent.method.as_str() {
-        "GET" if sent.path.ends_with("/dmqmetadataclusters/meta") => (200, object(&json!({}))),
+        "GET" if sent.path.ends_with("/dmqmetadataclusters/meta") => (200, stored.clone()),
         "GET" if sent.path.ends_with("/configmaps/meta-identity-1") => (200, identity.clone()),
         "GET" if sent.query.contains("labelSelector") => (
             200,
@@ -118,15 +122,32 @@ async fn changed_cluster_domain_does_not_change_host_names() {
         ),
         "GET" => failure(404, "NotFound"),
         "PATCH" if sent.path.ends_with("/status") => {
-            let mut written = object(&json!({}));
+            let mut written = stored.clone();
             written["status"] = sent.body["status"].clone();
             (200, written)
         }
         _ => (201, sent.body.clone()),
     });
     let (context, _triggers) = api.context();
-    let _ = reconcile(guarded(object(&json!({}))), Arc::new(context)).await;
-    let writes = writes(&api);
+    let _ = reconcile(guarded(resource), Arc::new(context)).await;
+    writes(&api)
+}
+
+#[tokio::test]
+async fn older_open_quorum_is_neither_changed_nor_closed() {
+    let writes = reconcile_older_quorum(json!({})).await;
+    let status = writes[0].body["status"].to_string();
+    assert!(status.contains("Set spec.insecure to true"), "{status}");
+    for sent in &writes {
+        let name = sent.body["metadata"]["name"].as_str().unwrap_or_default();
+        let is_report = sent.path.ends_with("/status") || sent.path.ends_with("/events");
+        assert!(is_report || name.contains("peers"), "{}", sent.path);
+    }
+}
+
+#[tokio::test]
+async fn changed_cluster_domain_does_not_change_host_names() {
+    let writes = reconcile_older_quorum(json!({"insecure": true})).await;
     let file = writes
         .iter()
         .find(|sent| sent.path.contains("/configmaps/meta-config-"))
