@@ -14,10 +14,11 @@ type Attempt = (String, &'static str);
 pub(crate) fn is_denied(quorum: &Quorum) -> anyhow::Result<()> {
     let namespace = Namespace::new("e2e-stranger")?;
     let (ours, theirs) = (namespace.name(), quorum.namespace());
-    let ca = get(&["secret", "meta-client-ca", "-n", theirs])?["data"].take();
+    let name = quorum.name();
+    let ca = get(&["secret", &format!("{name}-client-ca"), "-n", theirs])?["data"].take();
     let ca = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "ca"}, "data": ca});
     apply(ours, &ca.to_string())?;
-    let attempts = attempts(theirs);
+    let attempts = attempts(name, theirs);
     let containers = attempts.iter().enumerate().map(container);
     let pod = json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "stranger"},
@@ -44,21 +45,21 @@ pub(crate) fn is_denied(quorum: &Quorum) -> anyhow::Result<()> {
         );
     }
     // The NetworkPolicy keeps the stranger from the peer port, but not every cluster enforces it.
-    let loaded = &quorum.read_pod("meta-0", "/quorum")?["security"];
+    let loaded = &quorum.read_pod(&format!("{name}-0"), "/quorum")?["security"];
     assert_eq!(loaded["peers"]["mode"], "required");
     namespace.passed();
     Ok(())
 }
 
-fn attempts(namespace: &str) -> Vec<Attempt> {
-    let pod = format!("meta-0.meta-raft.{namespace}.svc.cluster.local");
+fn attempts(name: &str, namespace: &str) -> Vec<Attempt> {
+    let pod = format!("{name}-0.{name}-raft.{namespace}.svc.cluster.local");
     let dmqctl = |command: &str, url: &str| format!("dmqctl {command} --timeout=3 --url={url}");
     let mut all = vec![
         (dmqctl("topics list", &format!("http://{pod}:8080")), "TLS"),
         // The port for health and metrics has no other routes.
         (dmqctl("topics list", &format!("http://{pod}:8090")), "404"),
     ];
-    for service in ["meta", "meta-controller"] {
+    for service in [name, &format!("{name}-controller")] {
         for command in ["topics list", "topics create planted"] {
             let url = format!("https://{service}.{namespace}.svc:8080");
             let command = dmqctl(command, &url) + " --ca-file=/ca/ca.crt";
