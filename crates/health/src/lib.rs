@@ -61,6 +61,7 @@ pub struct HealthObservations<'a> {
     pub suspects: Vec<stalls::Finding>,
     /// The Kafka brokers whose crash would go unnoticed until their session expires.
     pub unwatched: BTreeSet<BrokerId>,
+    pub is_anonymous_super_user: bool,
     pub shortfalls: Vec<Shortfall>,
     /// Newest first.
     pub jobs: &'a [Job],
@@ -89,7 +90,8 @@ pub fn assess_brokers(seen: &HealthObservations<'_>) -> BrokerHealth {
     health
         .warnings
         .extend(unfinished::warnings(seen.jobs, now_ms));
-    health.warnings.extend(open_ports::of_brokers(image));
+    let open = open_ports::of_brokers(image, seen.is_anonymous_super_user);
+    health.warnings.extend(open);
     health
 }
 

@@ -77,25 +77,31 @@ pub(crate) fn of_members(members: &[MemberObservation<'_>]) -> Vec<BrokerProblem
     by_ports.into_iter().map(warning).collect()
 }
 
-/// A registration does not show whether an `SSL` listener requires client certificates, so only
-/// `PLAINTEXT` counts.
-pub(crate) fn of_brokers(image: &Image) -> Option<BrokerProblem> {
-    let of_kafka = image.brokers().filter(|broker| broker.kafka.is_some());
-    let open = of_kafka.filter(|broker| broker.listeners.iter().any(is_open));
-    let open: BTreeSet<BrokerId> = open.map(|broker| broker.id).collect();
-    (!open.is_empty()).then(|| {
-        let brokers = named(&open);
-        let summary = format!("no credentials are required on {brokers} for a PLAINTEXT listener");
-        let advice = "follow docs/guides/secure-kafka.md, or kafka-chart.md for the Helm chart";
-        finding(summary).with_advice(advice)
-    })
+/// A registration does not show whether an `SSL` listener requires client certificates, so it counts
+/// only if a client without one would be a super user.
+pub(crate) fn of_brokers(image: &Image, is_anonymous_super_user: bool) -> Option<BrokerProblem> {
+    let with_listener = |protocol: &str| {
+        let is_open = |it: &Listener| it.security_protocol.as_str() == protocol && !is_loopback(it);
+        let of_kafka = image.brokers().filter(|broker| broker.kafka.is_some());
+        let open = of_kafka.filter(|broker| broker.listeners.iter().any(is_open));
+        let open: BTreeSet<BrokerId> = open.map(|broker| broker.id).collect();
+        (!open.is_empty()).then(|| named(&open))
+    };
+    let summary = if let Some(brokers) = with_listener("PLAINTEXT") {
+        format!("no credentials are required on {brokers} for a PLAINTEXT listener")
+    } else {
+        let brokers = with_listener("SSL").filter(|_| is_anonymous_super_user)?;
+        format!(
+            "User:ANONYMOUS is a super user, and may get in on {brokers} through an SSL listener"
+        )
+    };
+    let advice = "follow docs/guides/secure-kafka.md, or kafka-chart.md for the Helm chart";
+    Some(finding(summary).with_advice(advice))
 }
 
-fn is_open(listener: &Listener) -> bool {
+fn is_loopback(listener: &Listener) -> bool {
     let host = listener.host.as_str();
-    let is_loopback = host.eq_ignore_ascii_case("localhost")
-        || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-    listener.security_protocol.as_str() == "PLAINTEXT" && !is_loopback
+    host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
 fn finding(summary: String) -> BrokerProblem {
@@ -142,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn broker_is_named_only_for_a_plaintext_listener_beyond_loopback() {
+    fn broker_is_named_only_for_an_open_listener_beyond_loopback() {
         let mut cluster = serving(0);
         for (id, protocol, host) in [
             (1, "PLAINTEXT", "localhost"),
@@ -152,7 +158,9 @@ mod tests {
             (5, "SSL", "kafka.example"),
             (6, "PLAINTEXT", "kafka.example"),
         ] {
-            assert_eq!(of_brokers(&cluster.image), None);
+            assert_eq!(of_brokers(&cluster.image, false), None);
+            let for_anonymous = of_brokers(&cluster.image, true);
+            assert_eq!(for_anonymous.is_some(), id > 5, "{for_anonymous:?}");
             let mut broker = kafka_broker(id);
             broker.listeners = vec![Listener {
                 name: "CLIENT".parse().unwrap(),
@@ -163,7 +171,7 @@ mod tests {
             cluster.expect(Command::RegisterBroker(broker));
         }
         assert_eq!(
-            of_brokers(&cluster.image).unwrap().summary,
+            of_brokers(&cluster.image, false).unwrap().summary,
             "no credentials are required on broker 6 for a PLAINTEXT listener"
         );
     }

@@ -67,7 +67,7 @@ impl Controller {
         Self {
             jobs: Arc::new(JobRunner::new(handle.clone(), brokers.clone())),
             handle,
-            health: Arc::new(Health::new(token_key, config.open_ports())),
+            health: Arc::new(Health::new(token_key, config)),
             brokers,
             activity: Arc::default(),
             driver,

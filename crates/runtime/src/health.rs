@@ -20,6 +20,7 @@ pub use dmq_controller::stalls::{Finding, Obstacle, Symptom};
 use dmq_health::OpenPort;
 use dmq_health::quorum::{MissingVerdict, QuorumAssessment};
 use dmq_health::tokens::BrokerKeys;
+use dmq_kafka::auth::ANONYMOUS;
 use dmq_metadata::events::EntryActions;
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{BrokerId, LogIndex, MemberId, StateCounts};
@@ -30,6 +31,7 @@ use tokio::sync::watch;
 use self::legacy::Recorder;
 use self::lost_members::LostMembers;
 pub use self::report::{BrokerAddress, ControllerReport, SelfReport};
+use crate::config::Config;
 use crate::handle::Handle;
 use crate::ids::now;
 use crate::peer::{Connection, Links, LocalPeer};
@@ -62,6 +64,7 @@ pub struct Health {
     /// The fingerprint of this node's secret key for delegation tokens.
     token_key: Option<u32>,
     open_ports: Vec<OpenPort>,
+    pub is_anonymous_super_user: bool,
     observations: Mutex<Observations>,
     /// The latest count of partition states. The lock allows one scan at a time.
     states: Arc<tokio::sync::Mutex<Option<(LogIndex, StateCounts)>>>,
@@ -86,10 +89,12 @@ struct PollResult {
 }
 
 impl Health {
-    pub fn new(token_key: Option<u32>, open_ports: Vec<OpenPort>) -> Self {
+    pub fn new(token_key: Option<u32>, config: &Config) -> Self {
+        let mut super_users = config.kafka.iter().flat_map(|it| &it.policy.super_users);
         Self {
             token_key,
-            open_ports,
+            open_ports: config.open_ports(),
+            is_anonymous_super_user: super_users.any(|user| user == ANONYMOUS),
             ..Self::default()
         }
     }

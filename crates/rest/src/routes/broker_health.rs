@@ -93,6 +93,7 @@ pub(super) fn assess(
         sizes: copies.sizes,
         suspects,
         unwatched,
+        is_anonymous_super_user: app.health.is_anonymous_super_user,
         jobs,
     })
 }
