@@ -7,6 +7,7 @@ mod health;
 mod members;
 mod moves;
 mod outages;
+mod provision;
 mod quarantine;
 mod restarts;
 mod topics;

@@ -10,6 +10,7 @@ use crate::connect::Connection;
 use crate::contexts;
 use crate::options::{Options, Target};
 use crate::output::{Format, with_notice, write};
+use crate::provision;
 
 /// Inspect and manage the metadata of a DMQ cluster.
 #[derive(Parser)]
@@ -42,6 +43,8 @@ enum Command {
     Watch,
     /// Check cluster health. Exits with 0 if healthy and 1 otherwise.
     Check,
+    /// Generate the files of a secured cluster on hosts, add a host or renew the certificates.
+    Provision(provision::Command),
     /// Manage named connection settings.
     #[command(subcommand, alias = "context")]
     Contexts(contexts::Command),
@@ -117,6 +120,7 @@ impl Args {
                 };
                 check::run(connection, format).await
             }
+            Command::Provision(command) => command.run(self.target.context.as_deref(), format),
             Command::Contexts(command) => command.run(&self.target, format),
             Command::Completion { shell } => {
                 let mut script = Vec::new();

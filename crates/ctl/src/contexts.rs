@@ -1,6 +1,7 @@
 //! The contexts file, and the precedence of flags, environment variables and contexts.
 
-mod edit;
+pub(crate) mod edit;
+pub(crate) mod provisioned;
 
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Write as _};

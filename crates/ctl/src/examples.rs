@@ -197,6 +197,12 @@ watch -o json
 check --url meta-1:8080
 # Authenticate with a client certificate
 check --url meta-1:8080 --ca-file ca.pem --cert-file shop.pem --key-file shop.key
+# Generate the files of a new cluster in the current directory
+provision --cluster-id prod --nodes meta-1,meta-2,meta-3 --brokers kafka-0,kafka-1,kafka-2
+# Add a broker with the ID 10
+provision --brokers 10=192.0.2.10
+# Renew all certificates
+provision --renew
 # List the saved contexts
 contexts list
 # Save a quorum's addresses and token as the context prod
@@ -211,6 +217,8 @@ completion bash > ~/.local/share/bash-completion/completions/dmqctl
 status
 # Show the quorum meta in the namespace kafka
 status meta --namespace kafka
+# Open the web UI
+ui meta
 # Save resources for the existing topics and users
 export meta > resources.yaml
 # Follow the logs of all nodes

@@ -18,6 +18,7 @@ mod moves;
 mod options;
 mod output;
 mod plugin;
+mod provision;
 mod signals;
 mod sizes;
 mod table;

@@ -14,6 +14,7 @@ use std::path::Path;
 
 pub use dmq_kafka::migrate::PARTITION_DIRECTORY;
 pub use dmq_kafka::migrate::import::Files;
+pub use dmq_metadata::ClusterId;
 
 pub use self::backup::{Backup, parent_of, read_backup, write_backup};
 pub use self::directory::{Directory, META_PROPERTIES, QUORUM_STATE, same_cluster};

@@ -6,14 +6,14 @@
 use serde_json::{Value, json};
 
 /// Rewrites only the entries that differ between `old`, which is the file's value, and `new`.
-pub(super) fn update(file: &[u8], old: &Value, new: &Value) -> anyhow::Result<Vec<u8>> {
+pub(crate) fn update(file: &[u8], old: &Value, new: &Value) -> anyhow::Result<Vec<u8>> {
     let mut output = Output::like(file);
     output.mapping(&lines(file), old, new)?;
     Ok(output.bytes)
 }
 
 /// Rewrites the whole file, with its comments at the top.
-pub(super) fn rewrite(file: &[u8], new: &Value) -> anyhow::Result<Vec<u8>> {
+pub(crate) fn rewrite(file: &[u8], new: &Value) -> anyhow::Result<Vec<u8>> {
     let mut output = Output::like(file);
     output.comments(&lines(file), 0);
     output.value(new, 0, &[])?;

@@ -170,7 +170,7 @@ pub(super) const SUITES: [Suite; 27] = [
     Suite {
         name: "ctl",
         about: "dmqctl against real nodes, both piped and in a terminal",
-        needs: &[Need::Server, Need::Memory],
+        needs: &[Need::Server, Need::Memory, Need::Openssl],
         quick: true,
         long: Form::whole(60),
         threads: Some(2),
@@ -212,7 +212,13 @@ pub(super) const SUITES: [Suite; 27] = [
         about: "Apache Kafka's brokers, clients and tools on a real quorum, also under faults",
         needs: &[Need::Server, Need::Memory, Need::Kafka, Need::Openssl],
         long: Form {
-            needs: &[Need::KafkaTests, Need::Release(Release::NEWEST)],
+            needs: &[
+                Need::KafkaTests,
+                Need::Release(Release::NEWEST),
+                Need::Curl,
+                Need::Jq,
+                Need::Systemd,
+            ],
             ..Form::whole(8400)
         },
         short: Some(Form {

@@ -1,0 +1,249 @@
+//! `cluster.yaml`: the cluster's ID, hosts and ports, which the command remembers between runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use dmq_api::files::yaml;
+use dmq_import::ClusterId;
+use dmq_settings::table::{
+    AUTH_FILE, CLUSTER_ID, ID_MAX, KAFKA_PORT, SERVER_PORT, TLS_PEERS_MODE, TLS_SERVER_MODE,
+};
+use serde::{Deserialize, Serialize};
+
+use super::Command;
+use super::host::{Host, Member};
+use super::settings::Settings;
+use super::workspace::Workspace;
+use crate::contexts::edit;
+
+const FILE: &str = "cluster.yaml";
+const HEADER: &str = "# After you change this file, run `dmqctl provision`.\n";
+const ADOPTION_WARNING: &str = "the generated files require TLS and accounts, which quorum.yaml \
+    lacks; if these nodes are running, follow docs/guides/upgrade.md before you deploy the files";
+
+/// The host of each node ID or broker ID.
+pub(super) type Hosts = BTreeMap<u32, Host>;
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Inventory {
+    pub(super) cluster_id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) context: Option<String>,
+    pub(super) nodes: Hosts,
+    pub(super) brokers: Hosts,
+    pub(super) ports: Ports,
+    /// Additional names for the certificates of a host, such as that of a load balancer.
+    aliases: BTreeMap<Host, Vec<Host>>,
+    pub(super) certificate_days: u16,
+}
+
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Ports {
+    pub(super) rest: u16,
+    pub(super) peer: u16,
+    pub(super) kafka: u16,
+    pub(super) broker: u16,
+    pub(super) client: u16,
+}
+
+impl Default for Ports {
+    fn default() -> Self {
+        Self {
+            rest: 8080,
+            peer: 9093,
+            kafka: 9193,
+            broker: 9091,
+            client: 9092,
+        }
+    }
+}
+
+impl Default for Inventory {
+    fn default() -> Self {
+        Self {
+            cluster_id: String::new(),
+            context: None,
+            nodes: Hosts::new(),
+            brokers: Hosts::new(),
+            ports: Ports::default(),
+            aliases: BTreeMap::new(),
+            certificate_days: 365,
+        }
+    }
+}
+
+impl Inventory {
+    /// Reads the file. The first run takes the ID and the nodes from a `quorum.yaml` that has them,
+    /// such as that of an import or of a quorum that was installed by hand.
+    pub(super) fn read(workspace: &mut Workspace, own: &Settings) -> anyhow::Result<Self> {
+        let mut inventory = Self::parse(&workspace.read(FILE)?.unwrap_or_default())?;
+        if inventory.nodes.is_empty() {
+            for node in own.nodes()? {
+                inventory.nodes.insert(node.id, node.host);
+                inventory.ports.peer = node.port;
+            }
+            if inventory.cluster_id.is_empty() && own.has(CLUSTER_ID) {
+                inventory.cluster_id = own.text(CLUSTER_ID);
+            }
+            let Ports { rest, kafka, .. } = &mut inventory.ports;
+            for (port, setting) in [(rest, SERVER_PORT), (kafka, KAFKA_PORT)] {
+                *port = own
+                    .port(setting)
+                    .ok()
+                    .filter(|_| own.has(setting))
+                    .unwrap_or(*port);
+            }
+            let defaults = [TLS_PEERS_MODE, TLS_SERVER_MODE, AUTH_FILE];
+            if !inventory.nodes.is_empty() && !defaults.into_iter().all(|key| own.has(key)) {
+                workspace.warnings.push(ADOPTION_WARNING.to_owned());
+            }
+        }
+        Ok(inventory)
+    }
+
+    fn parse(file: &[u8]) -> anyhow::Result<Self> {
+        let parsed: Option<Self> = yaml::parse(file).map_err(|why| anyhow!("{FILE}: {why}"))?;
+        Ok(parsed.unwrap_or_default())
+    }
+
+    /// Applies the command's flags, and validates the result.
+    pub(super) fn changed_by(&self, command: &Command) -> anyhow::Result<Self> {
+        let mut next = self.clone();
+        if let Some(id) = &command.cluster_id {
+            ensure!(
+                self.cluster_id.is_empty() || self.cluster_id == *id,
+                "this directory belongs to the cluster {}; use another --dir for {id}",
+                self.cluster_id
+            );
+            next.cluster_id.clone_from(id);
+        }
+        for host in &command.remove {
+            let mut known = self.nodes.values().chain(self.brokers.values());
+            ensure!(
+                known.any(|known| known == host),
+                "{FILE} has no host {host}"
+            );
+            next.nodes.retain(|_, known| known != host);
+            next.brokers.retain(|_, known| known != host);
+        }
+        add(&mut next.nodes, &command.nodes, "node", 1)?;
+        add(&mut next.brokers, &command.brokers, "broker", 0)?;
+        ensure!(
+            !next.cluster_id.is_empty() && !next.nodes.is_empty(),
+            "a cluster needs --cluster-id and --nodes; for an existing one, pass its --dir"
+        );
+        ensure!(
+            !self.nodes.is_empty() || [1, 3, 5, 7].contains(&next.nodes.len()),
+            "a new quorum needs 1, 3, 5 or 7 nodes"
+        );
+        ensure!(
+            self.brokers.is_empty() || !next.brokers.is_empty(),
+            "cannot remove the last broker, because a quorum cannot stop serving Kafka"
+        );
+        next.validate()?;
+        Ok(next)
+    }
+
+    fn validate(&self) -> anyhow::Result<()> {
+        ClusterId::parse(&self.cluster_id).context("invalid cluster ID")?;
+        for (role, hosts, first) in [("node", &self.nodes, 1), ("broker", &self.brokers, 0)] {
+            let mut seen = BTreeSet::new();
+            for (id, host) in hosts {
+                ensure!(
+                    (first..=ID_MAX).contains(&u64::from(*id)),
+                    "the ID of a {role} must be from {first} to {ID_MAX}"
+                );
+                ensure!(seen.insert(host), "{host} cannot have two {role}s");
+            }
+        }
+        let mut used = BTreeSet::new();
+        let Ports {
+            rest,
+            peer,
+            kafka,
+            broker,
+            client,
+        } = self.ports;
+        let on_nodes = self
+            .nodes
+            .values()
+            .flat_map(|host| [rest, peer, kafka].map(|port| (host, port)));
+        let on_brokers = self
+            .brokers
+            .values()
+            .flat_map(|host| [broker, client].map(|port| (host, port)));
+        for (host, port) in on_nodes.chain(on_brokers) {
+            ensure!(port != 0, "{FILE}: a port must not be 0");
+            ensure!(
+                used.insert((host, port)),
+                "{FILE}: {host} would use port {port} twice"
+            );
+        }
+        ensure!(
+            self.certificate_days > 0,
+            "{FILE}: certificateDays must be at least 1"
+        );
+        Ok(())
+    }
+
+    /// Updates the file, and keeps its comments.
+    pub(super) fn save(&self, workspace: &mut Workspace) -> anyhow::Result<()> {
+        let file = workspace.read(FILE)?.unwrap_or_else(|| HEADER.into());
+        let old = Self::parse(&file)?;
+        if old != *self {
+            let file = dmq_api::files::text::normalize(&file).map_err(anyhow::Error::msg)?;
+            let (old, new) = (serde_json::to_value(old)?, serde_json::to_value(self)?);
+            let in_place = edit::update(&file, &old, &new)?;
+            let is_new = file == HEADER.as_bytes();
+            let is_right = Self::parse(&in_place).is_ok_and(|parsed| parsed == *self);
+            if is_right && !is_new {
+                workspace.replace(FILE, in_place);
+            } else {
+                workspace.replace(FILE, edit::rewrite(&file, &new)?);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn context(&self) -> &str {
+        self.context.as_deref().unwrap_or(&self.cluster_id)
+    }
+
+    /// Returns the names at which clients reach a host.
+    pub(super) fn names(&self, host: &Host) -> BTreeSet<String> {
+        let aliases = self.aliases.get(host).into_iter().flatten();
+        aliases.chain([host]).map(Host::to_string).collect()
+    }
+
+    /// Returns the default replication factor.
+    pub(super) fn replicas(&self) -> usize {
+        self.brokers.len().min(3)
+    }
+}
+
+/// Adds the members that are new. Those without an ID get the ones after the highest.
+fn add(hosts: &mut Hosts, members: &[Member], role: &str, first: u32) -> anyhow::Result<()> {
+    let mut given = BTreeSet::new();
+    for Member { id, host } in members {
+        ensure!(given.insert(host), "--{role}s lists {host} twice");
+        let known = hosts.iter().find(|(_, known)| *known == host);
+        let id = match (known, *id) {
+            (Some((known, _)), Some(id)) if *known != id => {
+                bail!("{host} already has {role} {known}")
+            }
+            (Some(_), _) => continue,
+            (None, Some(id)) => id,
+            (None, None) => {
+                let highest = hosts.keys().next_back();
+                let next = highest.map_or(Some(first), |id| id.checked_add(1));
+                next.with_context(|| format!("no {role} ID is left for {host}"))?
+            }
+        };
+        if let Some(other) = hosts.insert(id, host.clone()) {
+            bail!("{role} {id} is on {other}; to move it, also pass --remove {other}");
+        }
+    }
+    Ok(())
+}
