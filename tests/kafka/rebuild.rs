@@ -18,7 +18,7 @@ const GUIDE: &str = "docs/guides/rebuild-kafka.md";
 /// `tar` exits with 1 if a running broker deletes an old segment, which the guide calls harmless.
 const MACHINES: &str = r#"ssh() { shift 2; [ "$1" != -u ] || shift 2; "$@" || [ "$1 $?" = "tar 1" ]; }
 systemctl() { :; }
-push() { :; }"#;
+dd() { :; }"#;
 const RECREATED: &str = "recreated";
 const DAY_MS: u64 = 86_400_000;
 
@@ -51,7 +51,7 @@ impl Workstation {
                 "/etc/dmq-metadata/quorum.yaml",
                 "node-$id.yaml --log-dir machines/data",
             )
-            .replace("/etc/dmq-metadata/", "");
+            .replace("/var/lib/dmq-metadata/", "");
         self.run(&format!("CLUSTER_ID={CLUSTER_ID}\n{MACHINES}\n{block}"))
             .await
     }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
-use dmq_harness::local::{free_port, page_blocks};
+use dmq_harness::local::free_port;
 use kafka_protocol::messages::ApiVersionsRequest;
 
 use crate::access;
@@ -16,13 +16,9 @@ pub(crate) fn make_certificates(dir: &Path) -> anyhow::Result<()> {
     run_with_certificate_functions(dir, script)
 }
 
-/// Runs a script that can use the functions from the security guide.
+/// Runs a script that can use the functions of `certificates.sh`.
 pub(crate) fn run_with_certificate_functions(dir: &Path, script: &str) -> anyhow::Result<()> {
-    let blocks = page_blocks("docs/guides/secure.md")?;
-    let block = blocks
-        .iter()
-        .find(|(tag, _)| tag == "certificate-functions");
-    let (_, functions) = block.context("the guide has no certificate functions")?;
+    let functions = include_str!("../certificates.sh");
     let script = format!("set -e\n{functions}\n{script}");
     let mut bash = Command::new("bash");
     let output = bash.args(["-c", &script]).current_dir(dir).output()?;

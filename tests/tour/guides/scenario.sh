@@ -6,9 +6,35 @@ trap kill_services EXIT
 
 # The effect of the installation commands, which the test skips.
 mkdir "$SANDBOX/services"
-for id in 1 2 3 4 5; do
-  mkdir -p "$SANDBOX/machines/127.0.0.1$id"/{etc/dmq-metadata,etc/systemd/system,var/lib/dmq-metadata}
+mkdir -p "$SANDBOX"/machines/127.0.0.{{11..15},{20..23}}/{etc/systemd/system,var/lib}
+
+mkdir -m 700 ~/dmq-admin
+cat > ~/dmq-admin/cluster.yaml <<END
+ports:
+  rest: $REST_PORT
+  peer: $PEER_PORT
+  kafka: $KAFKA_PORT
+  broker: $BROKER_PORT
+  client: $CLIENT_PORT
+END
+
+# These let several brokers share two cores.
+printf '%s\n' broker.heartbeat.interval.ms=500 initial.broker.registration.timeout.ms=300000 \
+  num.network.threads=2 num.io.threads=4 background.threads=2 offsets.topic.num.partitions=2 \
+  log.cleaner.dedupe.buffer.size=2097152 log.index.size.max.bytes=65536 \
+  group.initial.rebalance.delay.ms=0 > ~/dmq-admin/broker.properties
+
+# Kafka's scripts are not on Maven Central, so these run its classes.
+mkdir "$SANDBOX/bin"
+PATH=$SANDBOX/bin:$PATH
+tools=org.apache.kafka.tools
+for tool in server-start=kafka.Kafka storage=kafka.tools.StorageTool topics=$tools.TopicCommand \
+  features=$tools.FeatureCommand console-producer=$tools.ConsoleProducer \
+  console-consumer=$tools.consumer.ConsoleConsumer; do
+  printf '%s\n' '#!/bin/bash' 'mapfile -t arguments <<< "$JAVA_ARGUMENTS"' \
+    "exec java \"\${arguments[@]}\" ${tool#*=} \"\$@\"" > "$SANDBOX/bin/kafka-${tool%=*}.sh"
 done
+chmod +x "$SANDBOX"/bin/*
 
 # expect WHAT EXPECTED ACTUAL
 expect() {
@@ -20,10 +46,8 @@ expect() {
 
 # api NODE PATH [CURL OPTIONS]: calls a node's REST API with the admin token.
 api() {
-  local scheme=http tls=()
-  if [[ -f client-ca.pem ]]; then scheme=https tls=(--cacert client-ca.pem); fi
-  curl -sS "${tls[@]}" --oauth2-bearer "$(< admin-token)" -H 'Content-Type: application/json' \
-    "${@:3}" "$scheme://127.0.0.1$1:$REST_PORT/api/v1/metadata/$2"
+  curl -sS --cacert admin/client-ca.pem --oauth2-bearer "$(< admin-token)" "${@:3}" \
+    -H 'Content-Type: application/json' "https://127.0.0.1$1:$REST_PORT/api/v1/metadata/$2"
 }
 
 # wait_for NODE PATH CONDITION: polls a node until its response meets a jq condition.
@@ -48,25 +72,10 @@ expect_superseded_alarm() {
   expect_printed SUPERSEDED
 }
 
-# expect_loaded NODE CONDITION: does not poll, because the guide must have waited.
-expect_loaded() {
-  expect "$2 on node $1" true "$(api "$1" quorum | jq ".security.peers | $2")"
-}
-
-expect_renewed_certificates() {
-  local id fingerprint
+expect_changed_setting() {
   for id in 1 2 3; do
-    fingerprint=$(openssl x509 -in node-$id.pem -outform der | sha256sum | cut -d' ' -f1)
-    expect_loaded $id ".certificate == \"$fingerprint\""
+    expect "the log format" '{' "$(tail -n 1 "$SANDBOX/services/dmq-metadata@$id.log" | head -c 1)"
   done
-}
-
-expect_both_cas() {
-  for id in 1 2 3; do expect_loaded $id '.authorities | length == 2'; done
-}
-
-expect_one_ca() {
-  for id in 1 2 3; do expect_loaded $id '.authorities | length == 1'; done
 }
 
 # Prints the word that most recently followed $1 in the output, as a reader would copy it.
@@ -104,11 +113,12 @@ expect_voters() {
 
 expect_five_voters() {
   expect_voters 1,2,3,4,5
+  expect_records
 }
 
 expect_intact_quorum() {
   expect_voters 1,2,3
-  expect "the topics" orders "$(dmqctl topics list -o name)"
+  expect "the topics" "$topics" "$(dmqctl topics list -o name | grep -vE '^(__|greetings)')"
 }
 
 # write METHOD PATH BODY: retries until the controller accepts the write.
@@ -131,6 +141,13 @@ start_broker() {
 
 # The quorum never contacts these brokers, because `services.json` does not list them.
 create_sample_data() {
+  topics=orders
+  if has_brokers; then
+    dmqctl topics create orders
+    expect "the replicas" 3 "$(partition orders '.replicas | length')"
+    expect_records
+    return
+  fi
   for broker in 2 3 4 5; do start_broker $broker "$broker"; done
   write POST topics '{"topicName":"orders","assignments":[[2,3,4]]}'
 }
@@ -158,7 +175,7 @@ split_brain() {
   stop-all
   for id in 1 2 3; do
     ssh 127.0.0.1$id dmq-metadata restore --config etc/dmq-metadata/quorum.yaml --node-id $id \
-      --last-incarnation "$last" etc/dmq-metadata/quorum.backup
+      --last-incarnation "$last" var/lib/dmq-metadata/quorum.backup
   done
   ssh 127.0.0.11 systemctl start dmq-metadata@1
   wait_for 1 quorum .ready
@@ -381,13 +398,55 @@ expect_broker_102_in_sync() {
   expect "the ISR" '[101,102]' "$(partition events '.isr | sort')"
 }
 
-# Gives the listener and three brokers one key and certificate.
-create_kafka_keystores() {
-  local request=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
-  "${request[@]}" -subj /CN=kafka-ca -keyout kafka-ca.key -out kafka-ca.pem
-  "${request[@]}" -subj /CN=kafka -keyout kafka.key -out kafka.pem \
-    -CA kafka-ca.pem -CAkey kafka-ca.key -addext basicConstraints=CA:FALSE
-  cat kafka.key kafka.pem >broker.pem
-  printf 'ssl.%s\n' {key,trust}store.type=PEM keystore.location=broker.pem \
-    truststore.location=kafka-ca.pem | tee broker-{0,1,2}.properties
+# The guide's own quorum may not serve Kafka.
+enter_kafka_directory() {
+  dmqctl provision --dir ../other --cluster-id other --nodes 127.0.0.11 --brokers 127.0.0.20
+  cd ../other
+}
+
+leave_kafka_directory() {
+  cd ../dmq-admin
+}
+
+# wait_for_brokers [COUNT]
+wait_for_brokers() {
+  until (($(dmqctl brokers list | grep -c Online) == ${1:-3})); do
+    if grep -s '^exit code 1$' "$SANDBOX"/services/kafka@*.log; then exit 1; fi
+    sleep
+  done
+}
+
+# expect_records [TOPIC]: the admin can write a new record with acks=all, and read it back.
+expect_records() {
+  has_brokers || return 0
+  local record=record-$EPOCHREALTIME topic=${1:-orders}
+  as_admin kafka-console-producer.sh --topic "$topic" <<< "$record"
+  expect_stored "$topic" "$record"
+}
+
+as_admin() {
+  with_deadline "$@" --bootstrap-server "127.0.0.20:$BROKER_PORT" \
+    --command-config admin/client.properties
+}
+
+# expect_stored TOPIC RECORD: the topic has the record after those that were expected before.
+expect_stored() {
+  echo "$2" >> "$SANDBOX/$1.records"
+  expect "the records" "$(< "$SANDBOX/$1.records")" "$(as_admin kafka-console-consumer.sh \
+    --topic "$1" --partition 0 --offset earliest --max-messages "$(wc -l < "$SANDBOX/$1.records")" \
+    --timeout-ms 120000)"
+}
+
+expect_hello() {
+  tac "$SANDBOX/transcript" | sed '/^==> /q' | grep -qx hello || expect "the output" hello missing
+}
+
+expect_fourth_broker() {
+  wait_for_brokers 4
+  dmqctl topics create greetings-2 --replica-assignment 3:0:1
+  expect_records greetings-2
+}
+
+restore_min_isr() {
+  dmqctl configs set brokers default min.insync.replicas=2
 }
