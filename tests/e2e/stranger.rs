@@ -57,7 +57,10 @@ fn attempts(name: &str, namespace: &str) -> Vec<Attempt> {
     let mut all = vec![
         (dmqctl("topics list", &format!("http://{pod}:8080")), "TLS"),
         // The port for health and metrics has no other routes.
-        (dmqctl("topics list", &format!("http://{pod}:8090")), "404"),
+        (
+            dmqctl("topics list", &format!("http://{pod}:8090")),
+            "NOT_FOUND",
+        ),
     ];
     for service in [name, &format!("{name}-controller")] {
         for command in ["topics list", "topics create planted"] {
