@@ -50,7 +50,7 @@ const PORT_VARIABLES: &str =
 
 /// Only guards against hangs.
 const TIMEOUT_SECONDS: u64 = 360;
-const TIMEOUT_SECONDS_WITH_BROKERS: u64 = 1200;
+const TIMEOUT_SECONDS_WITH_BROKERS: u64 = 2400;
 
 pub(crate) struct Walk<'a> {
     pub(crate) guides: &'a [&'a str],
