@@ -177,6 +177,30 @@ fn bad_input_writes_nothing() -> anyhow::Result<()> {
         ("echo '  - name: a' >> accounts.yaml", "", "accounts.yaml"),
         ("sed -i s/9091/9092/ cluster.yaml", "", "port 9092 twice"),
         ("rm admin-token", "", "admin-token is missing"),
+        ("rm accounts.yaml", "", "accounts.yaml is missing"),
+        ("rm quorum.yaml", "", "quorum.yaml is missing"),
+        ("rm broker.properties", "", "broker.properties is missing"),
+        ("rm cluster.yaml", NEW, "cluster.yaml is missing"),
+        (
+            ": > nodes/meta-1/node.key",
+            "",
+            "node.key must be generated",
+        ),
+        (
+            "cp nodes/meta-1/{rest,node}.key",
+            "",
+            "node.key must be generated",
+        ),
+        (
+            "sed -i '/^clusterId/s/prod/other/' cluster.yaml",
+            "",
+            "ID cannot change",
+        ),
+        (
+            "sed -i 's/^aliases:.*/aliases: {k9: [a]}/' cluster.yaml",
+            "",
+            "unknown host k9",
+        ),
         ("rm peer-ca.*", "", "peer-ca.pem is missing"),
         ("rm peer-ca.key", "--renew", "peer-ca.key is needed"),
         ("cp client-ca.key peer-ca.key", "--renew", "does not match"),
@@ -222,4 +246,166 @@ kafka: {{port: 9093, sasl-mechanisms: [SCRAM-SHA-512]}}' > quorum.yaml",
     ];
     has(&shell.out("cat prod/nodes/a/quorum.yaml")?, &expected);
     Ok(())
+}
+
+#[test]
+#[ignore = "needs dmqctl and openssl: cargo xtask test ctl"]
+fn host_with_a_node_and_a_broker_loses_only_the_one_that_is_named() -> anyhow::Result<()> {
+    let shell = provisioned()?;
+    let added = shell.out(&format!("{PROVISION} --brokers meta-1"))?;
+    is_rejected(&shell, "--remove meta-1", "a node and a broker")?;
+    has(&added, &["Added broker 4 on meta-1."]);
+    changed(&shell, "--remove brokers/meta-1")?;
+    shell.out("test -e prod/nodes/meta-1/node.key -a ! -e prod/brokers/meta-1")?;
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs dmqctl and openssl: cargo xtask test ctl"]
+fn every_run_warns_about_an_old_ca_and_open_ports() -> anyhow::Result<()> {
+    let shell = provisioned()?;
+    shell.out("cd prod; mv {,old-}peer-ca.pem; rm peer-ca.key; echo auth.file: >> quorum.yaml")?;
+    for flags in ["", "--renew"] {
+        let printed = shell.exits(0, &format!("{PROVISION} {flags}"))?;
+        has(
+            &printed,
+            &["still trust old-peer-ca.pem", "`insecure: true`"],
+        );
+    }
+    shell.out("rm prod/old-peer-ca.pem; echo insecure: true >> prod/quorum.yaml")?;
+    assert!(!shell.exits(0, PROVISION)?.contains("warning"));
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs dmqctl and openssl: cargo xtask test ctl"]
+fn units_lose_their_byte_order_marks() -> anyhow::Result<()> {
+    let shell = provisioned()?;
+    shell.out(r"sed -i '1s/^/\xef\xbb\xbf/' prod/*.service")?;
+    assert_eq!(changed(&shell, "")?, [""; 0]);
+    Ok(())
+}
+
+/// Leaves `prod` as the guides of 0.6.0 do after they have secured a Kafka cluster, and a copy of it
+/// in `saved`.
+fn secured_by_hand() -> anyhow::Result<Shell> {
+    let shell = Shell::new("")?;
+    let scripts = [
+        include_str!("../certificates.sh"),
+        include_str!("secured-0.6.0.sh"),
+    ];
+    shell.out(&scripts.concat())?;
+    Ok(shell)
+}
+
+fn edit_copy(shell: &Shell, edit: &str) -> anyhow::Result<String> {
+    let functions = include_str!("../certificates.sh");
+    shell.out(&format!(
+        "{functions}\nrm -r prod; cp -a saved prod; cd prod; {edit}"
+    ))
+}
+
+#[test]
+#[ignore = "needs dmqctl and openssl: cargo xtask test ctl"]
+fn secured_directory_keeps_its_credentials_and_names() -> anyhow::Result<()> {
+    let shell = secured_by_hand()?;
+    changed(&shell, "")?;
+    let renewed = shell.out(&format!("{PROVISION} --renew"))?;
+    shell.out(
+        "set -e
+         for file in saved/*; do cmp $file prod/${file#*/}; done
+         for dir in prod/nodes/meta-{1,2,3}; do
+           for file in {peer,client,kafka}-ca.pem admin-token accounts.yaml; do
+             cmp saved/$file $dir/$file
+           done
+           openssl verify -CAfile saved/peer-ca.pem $dir/node.pem
+           openssl verify -CAfile saved/client-ca.pem -verify_hostname meta.test $dir/rest.pem
+           openssl verify -CAfile saved/client-ca.pem -verify_ip 192.0.2.9 $dir/rest.pem
+           test ! -e $dir/kafka.pem
+         done",
+    )?;
+    has(
+        &renewed,
+        &["your own certificates: tls.kafka.certificate-file,"],
+    );
+    let restart = shell.exits(1, "prod/deploy.sh restart-brokers")?;
+    has(&restart, &["lists no brokers"]);
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs dmqctl and openssl: cargo xtask test ctl"]
+fn adoption_trusts_no_retired_ca() -> anyhow::Result<()> {
+    let shell = secured_by_hand()?;
+    for name in ["peer-ca", "client-ca"] {
+        edit_copy(&shell, &format!("mv {{,old-}}{name}.pem; new_ca {name}"))?;
+        is_rejected(
+            &shell,
+            "",
+            &format!("old-{name}.pem is from a rotation by hand"),
+        )?;
+    }
+    // The first run copies this CA to the nodes, but only a run with brokers manages it.
+    edit_copy(
+        &shell,
+        "mv {,old-}kafka-ca.pem; new_ca kafka-ca; echo kafka.brokers.listener: >> quorum.yaml",
+    )?;
+    changed(&shell, "")?;
+    is_rejected(&shell, "--brokers 3=kafka-3", "old-kafka-ca.pem is from")
+}
+
+#[test]
+#[ignore = "needs dmqctl and openssl: cargo xtask test ctl"]
+fn adoption_replaces_nothing_that_is_in_use() -> anyhow::Result<()> {
+    let shell = secured_by_hand()?;
+    for (edit, flags, reason) in [
+        ("rm peer-ca.*", "", "prod/peer-ca.pem"),
+        ("rm client-ca.*", "", "prod/client-ca.pem"),
+        ("rm admin-token", "", "prod/admin-token"),
+        ("rm accounts.yaml", "", "prod/accounts.yaml"),
+        (
+            "rm kafka-ca.*; echo kafka.brokers.listener: >> quorum.yaml",
+            "--brokers 3=kafka-3",
+            "prod/kafka-ca.pem",
+        ),
+        ("sed -i /^auth.file/d quorum.yaml", "", "lacks `auth.file`"),
+        ("cp controller-1.pem kafka.pem", "", "does not list meta-2"),
+        (
+            "issue client-ca rest-2 'DNS:*.meta.test'",
+            "",
+            "under `aliases`",
+        ),
+    ] {
+        edit_copy(&shell, edit)?;
+        is_rejected(&shell, flags, reason)?;
+    }
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs dmqctl and openssl: cargo xtask test ctl"]
+fn broker_of_an_adopted_cluster_changes_nothing_on_the_nodes() -> anyhow::Result<()> {
+    let shell = secured_by_hand()?;
+    shell.out("sed -i /^kafka.super-users/d prod/quorum.yaml")?;
+    changed(&shell, "")?;
+    is_rejected(&shell, "--brokers kafka-3", "ID=kafka-3")?;
+    let flags = "--brokers 2=kafka-2,3=kafka-3";
+    is_rejected(
+        &shell,
+        flags,
+        "`kafka.super-users`, `kafka.brokers.listener`",
+    )?;
+    shell.out(r"printf 'kafka.super-users:\nkafka.brokers.listener:\n' >> prod/quorum.yaml")?;
+    is_rejected(&shell, flags, "including log.dirs")?;
+    shell.out("echo log.dirs=/data > prod/broker.properties")?;
+    let files = changed(&shell, flags)?;
+    assert!(
+        !files.iter().any(|file| file.starts_with("nodes/")),
+        "{files:?}"
+    );
+    let properties = shell.out("cat prod/brokers/kafka-3/broker.properties")?;
+    has(&properties, &["node.id=3\n"]);
+    assert!(!properties.contains("replication.factor"));
+    shell.out("cd prod; openssl verify -CAfile kafka-ca.pem -verify_hostname kafka.test brokers/kafka-2/broker.store")?;
+    is_rejected(&shell, "--brokers kafka-4", "ID=kafka-4")
 }

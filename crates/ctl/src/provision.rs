@@ -1,9 +1,11 @@
 //! `dmqctl provision`: writes the files of a secured cluster outside Kubernetes.
 //!
 //! `inventory` lists the hosts, and `settings` merges the user's node settings with the defaults.
+//! `adoption` takes over a cluster that was set up in another way.
 //! `nodes` and `brokers` fill a directory for each host, with certificates from `authority`.
 //! `workspace` collects all files in memory, so that nothing is written unless everything is valid.
 
+mod adoption;
 mod authority;
 mod brokers;
 mod host;
@@ -19,7 +21,7 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use self::authority::{Authority, Issuance};
-use self::host::{Host, Member};
+use self::host::{Member, Removal};
 use self::inventory::{Hosts, Inventory};
 use self::settings::Settings;
 use self::workspace::Workspace;
@@ -39,7 +41,7 @@ pub(crate) struct Command {
     brokers: Vec<Member>,
     /// Forget the nodes and brokers on these hosts, and delete their files from the directory.
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
-    remove: Vec<Host>,
+    remove: Vec<Removal>,
     /// Issue new certificates for all hosts and for the admin. The CAs stay the same.
     #[arg(long)]
     renew: bool,
@@ -53,20 +55,28 @@ impl Command {
     pub(crate) fn run(self, context: Option<&str>, format: Format) -> anyhow::Result<()> {
         let mut workspace = Workspace::open(&self.dir)?;
         let own = Settings::read(&mut workspace)?;
-        let earlier = Inventory::read(&mut workspace, &own)?;
-        let mut inventory = earlier.changed_by(&self)?;
+        let mut earlier = Inventory::read(&workspace)?;
+        if earlier.nodes.is_empty() {
+            adoption::nodes(&mut workspace, &own, &mut earlier)?;
+        }
+        let mut inventory = earlier.changed_by(&self, &own)?;
+        if inventory.adopted_brokers && earlier.brokers.is_empty() {
+            adoption::brokers(&workspace, &own, &mut inventory)?;
+        }
+        adoption::check_credentials(&workspace, &own, &inventory)?;
         if let Some(name) = context {
             inventory.context = Some(name.to_owned());
         }
         inventory.save(&mut workspace)?;
         let settings = own.with_defaults(&inventory)?;
+        workspace.warnings.extend(settings.open_port_warning());
 
         let issuance = Issuance {
             renews: self.renew,
             days: inventory.certificate_days,
             now: Timestamp::now(),
         };
-        let expiry = generate(&mut workspace, &inventory, &settings, issuance)?;
+        let expiry = generate(&mut workspace, &inventory, &own, &settings, issuance)?;
         let endpoint = endpoint(&workspace, &earlier, &inventory, &settings)?;
         let context = provisioned::prepare(inventory.context(), &endpoint)?;
         for warning in &workspace.warnings {
@@ -75,6 +85,7 @@ impl Command {
         let changed = workspace.commit()?;
         context.save()?;
 
+        let own_certificates = own.own_certificates(&inventory);
         let result = json!({
             "clusterId": inventory.cluster_id,
             "context": inventory.context(),
@@ -82,9 +93,16 @@ impl Command {
             "brokers": inventory.brokers,
             "changedFiles": changed,
             "certificatesExpireAt": expiry.as_millisecond(),
+            "ownCertificates": own_certificates,
         });
         format.one(&result, &inventory.cluster_id, || {
-            write(&summary(&inventory, changed.len(), expiry))
+            write(&additions(&earlier, &inventory))?;
+            write(&summary(
+                &inventory,
+                changed.len(),
+                expiry,
+                &own_certificates,
+            ))
         })
     }
 }
@@ -93,6 +111,7 @@ impl Command {
 fn generate(
     workspace: &mut Workspace,
     inventory: &Inventory,
+    own: &Settings,
     settings: &Settings,
     issuance: Issuance,
 ) -> anyhow::Result<Timestamp> {
@@ -101,8 +120,14 @@ fn generate(
     let has_brokers = !inventory.brokers.is_empty();
     let mut kafka = has_brokers.then(|| open("kafka-ca")).transpose()?;
 
-    nodes::certificates(workspace, inventory, &mut peer, &mut client, kafka.as_mut())?;
-    client.trust_in(workspace, "admin")?;
+    nodes::certificates(
+        workspace,
+        inventory,
+        own,
+        &mut peer,
+        &mut client,
+        kafka.as_mut(),
+    )?;
     nodes::files(workspace, inventory, settings)?;
     if let Some(kafka) = &mut kafka {
         brokers::files(workspace, inventory, settings, kafka)?;
@@ -143,7 +168,31 @@ fn endpoint(
     })
 }
 
-fn summary(inventory: &Inventory, changed: usize, expiry: Timestamp) -> String {
+/// Names the ID of each new member, which may be one that a removed member had.
+fn additions(earlier: &Inventory, inventory: &Inventory) -> String {
+    let mut lines = Vec::new();
+    for (role, before, after) in [
+        ("node", &earlier.nodes, &inventory.nodes),
+        ("broker", &earlier.brokers, &inventory.brokers),
+    ] {
+        let added = after
+            .iter()
+            .filter(|(id, host)| before.get(*id) != Some(*host));
+        lines.extend(added.map(|(id, host)| format!("Added {role} {id} on {host}.\n")));
+    }
+    lines.concat()
+}
+
+fn summary(inventory: &Inventory, changed: usize, expiry: Timestamp, own: &[&str]) -> String {
+    let skipped = if own.is_empty() {
+        String::new()
+    } else {
+        format!(
+            "That date and --renew do not cover your own certificates: {}, and those of any \
+             brokers that cluster.yaml does not list.\n",
+            own.join(", ")
+        )
+    };
     let next = if changed == 0 {
         ""
     } else {
@@ -151,7 +200,7 @@ fn summary(inventory: &Inventory, changed: usize, expiry: Timestamp) -> String {
     };
     format!(
         "Cluster {} has {} and {}, and the context {}.\n\
-         Renew its certificates with --renew before {}.\n\
+         Renew its certificates with --renew before {}.\n{skipped}\
          {} changed{next}.\n",
         inventory.cluster_id,
         counted(inventory.nodes.len(), "node"),

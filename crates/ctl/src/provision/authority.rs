@@ -46,7 +46,8 @@ pub(super) struct Authority {
 }
 
 impl Authority {
-    /// Reads a CA, or creates it if it has never existed or is being rotated.
+    /// Reads a CA, or creates it if it has never existed or is being rotated. The admin gets a copy
+    /// of what the hosts trust, which also marks the CA as one that this command manages.
     pub(super) fn open(
         workspace: &mut Workspace,
         name: &'static str,
@@ -54,25 +55,35 @@ impl Authority {
     ) -> anyhow::Result<Self> {
         let (certificate_file, key_file) = (format!("{name}.pem"), format!("{name}.key"));
         let old = read_pem(workspace, &format!("old-{certificate_file}"))?;
+        if old.is_some() {
+            let copy = format!("admin/{certificate_file}");
+            ensure!(
+                workspace.had_generated(|file| file == copy),
+                "old-{certificate_file} is from a rotation by hand, and the hosts would trust that \
+                 CA again; finish the rotation if you have not, and delete the file"
+            );
+            workspace.warnings.push(format!(
+                "the hosts still trust old-{certificate_file}; finish the rotation with \
+                 docs/guides/secure.md"
+            ));
+        }
         let key = read_pem(workspace, &key_file)?;
         let (certificate, key) = match read_pem(workspace, &certificate_file)? {
             Some(certificate) => (certificate, key),
             None if key.is_some() => bail!("{key_file} exists, but {certificate_file} is missing"),
             None => {
-                let was_used = workspace.had_generated(|file| file.ends_with(&certificate_file));
-                ensure!(
-                    old.is_some() || !was_used,
-                    "{certificate_file} is missing, and the hosts would not trust a new CA; \
-                     restore it, or rotate the CA with docs/guides/secure.md"
-                );
                 ensure!(
                     old.is_none() || !issuance.renews,
                     "the hosts do not trust the new {name} yet; run the command without --renew, \
                      and deploy the files first"
                 );
                 let pair = new_authority(&format!("DMQ {name}"), AUTHORITY_DAYS, issuance.now)?;
-                workspace.source(&certificate_file, &pair.certificate)?;
-                workspace.source(&key_file, &pair.key)?;
+                if old.is_some() {
+                    workspace.create(&certificate_file, pair.certificate.as_str().into());
+                } else {
+                    workspace.source(&certificate_file, &pair.certificate)?;
+                }
+                workspace.create(&key_file, pair.key.as_str().into());
                 (pair.certificate, Some(pair.key))
             }
         };
@@ -87,14 +98,16 @@ impl Authority {
             "{certificate_file} or its old- file contains a private key, which must not reach the \
              hosts; keep the key in {key_file}"
         );
-        Ok(Self {
+        let authority = Self {
             name,
             certificate,
             key,
             trusted,
             issuance,
             first_expiry: own.not_after,
-        })
+        };
+        authority.trust_in(workspace, "admin")?;
+        Ok(authority)
     }
 
     /// Puts the trusted CA certificates into a directory.
@@ -102,8 +115,8 @@ impl Authority {
         workspace.generate(&format!("{dir}/{}.pem", self.name), self.trusted.as_str())
     }
 
-    /// Issues the certificate at `path`, without an extension, unless one with these names exists
-    /// and is not to be renewed.
+    /// Issues the certificate at `path`, without an extension, unless one with these names exists,
+    /// has its key and is not to be renewed.
     pub(super) fn certify(
         &mut self,
         workspace: &mut Workspace,
@@ -124,13 +137,17 @@ impl Authority {
             let certificate = read_pem(workspace, &certificate_file)?.unwrap_or_default();
             describe(&certificate).context(certificate_file.clone())
         };
+        let existing = existing.filter(|(certificate, key)| is_pair(certificate, key));
         let fits = read(workspace).is_ok_and(|leaf| names.is_subset(&leaf.names));
         if let Some((certificate, key)) = existing.filter(|_| fits && !self.issuance.renews) {
             workspace.keep(&certificate_file, &certificate);
             workspace.keep(&key_file, &key);
         } else {
             let Issuance { days, now, .. } = self.issuance;
-            let pair = issue_as(&self.signer()?, common_name, names, days.into(), now)?;
+            let signer = self
+                .signer()
+                .with_context(|| format!("cannot issue {certificate_file}"))?;
+            let pair = issue_as(&signer, common_name, names, days.into(), now)?;
             match form {
                 Form::Separate => {
                     workspace.generate(&certificate_file, pair.certificate)?;
@@ -158,12 +175,12 @@ impl Authority {
             certificate: self.certificate.clone(),
             key: key.with_context(|| format!("{name}.key is needed to issue a certificate"))?,
         };
-        let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes()).ok();
-        let key = key.filter(|_| pair.can_sign());
-        let key = key.with_context(|| format!("{name}.key must be an unencrypted PKCS#8 key"))?;
-        let certificate = CertificateDer::from_pem_slice(pair.certificate.as_bytes())?;
         ensure!(
-            check_pair(&[certificate], &key).is_ok(),
+            pair.can_sign(),
+            "{name}.key must be an unencrypted PKCS#8 key"
+        );
+        ensure!(
+            is_pair(pair.certificate.as_bytes(), pair.key.as_bytes()),
             "{name}.key does not match the first certificate in {name}.pem"
         );
         ensure!(
@@ -172,6 +189,20 @@ impl Authority {
         );
         Ok(pair)
     }
+}
+
+/// Whether a key belongs to the first certificate in a file.
+fn is_pair(certificate: &[u8], key: &[u8]) -> bool {
+    let certificate = CertificateDer::from_pem_slice(&clean_pem(certificate)).ok();
+    let key = PrivateKeyDer::from_pem_slice(&clean_pem(key)).ok();
+    let pair = certificate.zip(key);
+    pair.is_some_and(|(certificate, key)| check_pair(&[certificate], &key).is_ok())
+}
+
+/// Returns the names in a file's first certificate, if it has one.
+pub(super) fn names_in(workspace: &Workspace, file: &str) -> anyhow::Result<BTreeSet<String>> {
+    let leaf = read_pem(workspace, file)?.and_then(|pem| describe(&pem).ok());
+    Ok(leaf.map(|leaf| leaf.names).unwrap_or_default())
 }
 
 fn read_pem(workspace: &Workspace, name: &str) -> anyhow::Result<Option<String>> {

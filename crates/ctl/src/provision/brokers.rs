@@ -10,7 +10,7 @@ use dmq_settings::table::{KAFKA_LISTENER_NAME, KAFKA_PORT, KAFKA_SUPER_USERS};
 use super::authority::{Authority, Form};
 use super::host::Host;
 use super::inventory::Inventory;
-use super::nodes::install_script;
+use super::nodes::{install_script, unit};
 use super::settings::Settings;
 use super::workspace::Workspace;
 
@@ -26,8 +26,8 @@ pub(super) fn files(
     settings: &Settings,
     authority: &mut Authority,
 ) -> anyhow::Result<()> {
-    let own = own_properties(workspace)?;
-    let unit = workspace.source(UNIT, include_str!("templates/kafka.service"))?;
+    let own = own_properties(workspace, inventory)?;
+    let unit = unit(workspace, UNIT, include_str!("templates/kafka.service"))?;
     let script = install_script("kafka", "kafka");
     for (id, host) in &inventory.brokers {
         let dir = format!("brokers/{host}");
@@ -47,7 +47,7 @@ pub(super) fn files(
 }
 
 /// Returns the user's properties, decoded as Latin-1 so that every byte survives.
-fn own_properties(workspace: &mut Workspace) -> anyhow::Result<String> {
+fn own_properties(workspace: &mut Workspace, inventory: &Inventory) -> anyhow::Result<String> {
     let file = workspace.source(FILE, include_str!("templates/own.properties"))?;
     let file = text::normalize(&file).map_err(|why| anyhow!("{FILE}: {why}"))?;
     let parsed = Properties::parse(&file).map_err(|why| anyhow!("{FILE}: {why}"))?;
@@ -58,6 +58,11 @@ fn own_properties(workspace: &mut Workspace) -> anyhow::Result<String> {
             "{FILE} applies to all brokers, so it must not set {key}"
         );
     }
+    ensure!(
+        !inventory.adopted_brokers || values.contains_key("log.dirs"),
+        "the cluster had brokers before, so {FILE} must have their properties, including \
+         log.dirs; see \"Add a broker\" in docs/guides/kafka-brokers.md"
+    );
     let text: String = file
         .trim_ascii_end()
         .iter()
@@ -82,14 +87,18 @@ fn defaults(inventory: &Inventory, settings: &Settings, host: &Host) -> anyhow::
     // Like a node, a broker binds all addresses, because its name may resolve to a loopback or NAT
     // address on the host itself.
     let bound = if host.is_loopback() { "{host}" } else { "" };
-    Ok(include_str!("templates/broker.properties")
+    let replicas = inventory.replicas().map(|count| count.to_string());
+    let lines = include_str!("templates/broker.properties").split_inclusive('\n');
+    Ok(lines
+        .filter(|line| replicas.is_some() || !line.contains("{replicas}"))
+        .collect::<String>()
         .replace("{bound}", bound)
         .replace("{broker-port}", &inventory.ports.broker.to_string())
         .replace("{client-port}", &inventory.ports.client.to_string())
         .replace("{nodes}", &nodes.join(","))
         .replace("{listener}", &escape(&settings.text(KAFKA_LISTENER_NAME)))
         .replace("{super-users}", &escape(&super_users))
-        .replace("{replicas}", &inventory.replicas().to_string()))
+        .replace("{replicas}", &replicas.unwrap_or_default()))
 }
 
 /// Generates a super user's certificate, and the properties with which Kafka's tools present it.
@@ -97,7 +106,6 @@ pub(super) fn admin_files(
     workspace: &mut Workspace,
     authority: &mut Authority,
 ) -> anyhow::Result<()> {
-    authority.trust_in(workspace, "admin")?;
     let no_hosts = BTreeSet::new();
     authority.certify(
         workspace,

@@ -95,6 +95,27 @@ impl FromStr for Member {
     }
 }
 
+/// A host to forget, written as `HOST`, `nodes/HOST` or `brokers/HOST`.
+#[derive(Clone)]
+pub(super) struct Removal {
+    pub(super) host: Host,
+    pub(super) node: bool,
+    pub(super) broker: bool,
+}
+
+impl FromStr for Removal {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (node, broker) = (text.strip_prefix("nodes/"), text.strip_prefix("brokers/"));
+        Ok(Self {
+            host: node.or(broker).unwrap_or(text).parse()?,
+            node: broker.is_none(),
+            broker: node.is_none(),
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

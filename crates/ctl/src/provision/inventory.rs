@@ -5,21 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use dmq_api::files::yaml;
 use dmq_import::ClusterId;
-use dmq_settings::table::{
-    AUTH_FILE, CLUSTER_ID, ID_MAX, KAFKA_PORT, SERVER_PORT, TLS_PEERS_MODE, TLS_SERVER_MODE,
-};
+use dmq_settings::table::{ID_MAX, KAFKA_PORT};
 use serde::{Deserialize, Serialize};
 
 use super::Command;
-use super::host::{Host, Member};
+use super::host::{Host, Member, Removal};
 use super::settings::Settings;
 use super::workspace::Workspace;
 use crate::contexts::edit;
 
 const FILE: &str = "cluster.yaml";
 const HEADER: &str = "# After you change this file, run `dmqctl provision`.\n";
-const ADOPTION_WARNING: &str = "the generated files require TLS and accounts, which quorum.yaml \
-    lacks; if these nodes are running, follow docs/guides/upgrade.md before you deploy the files";
 
 /// The host of each node ID or broker ID.
 pub(super) type Hosts = BTreeMap<u32, Host>;
@@ -32,9 +28,12 @@ pub(super) struct Inventory {
     pub(super) context: Option<String>,
     pub(super) nodes: Hosts,
     pub(super) brokers: Hosts,
+    /// Whether the cluster had brokers before any were listed here. The list may then be incomplete.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) adopted_brokers: bool,
     pub(super) ports: Ports,
     /// Additional names for the certificates of a host, such as that of a load balancer.
-    aliases: BTreeMap<Host, Vec<Host>>,
+    pub(super) aliases: BTreeMap<Host, Vec<Host>>,
     pub(super) certificate_days: u16,
 }
 
@@ -67,6 +66,7 @@ impl Default for Inventory {
             context: None,
             nodes: Hosts::new(),
             brokers: Hosts::new(),
+            adopted_brokers: false,
             ports: Ports::default(),
             aliases: BTreeMap::new(),
             certificate_days: 365,
@@ -75,32 +75,13 @@ impl Default for Inventory {
 }
 
 impl Inventory {
-    /// Reads the file. The first run takes the ID and the nodes from a `quorum.yaml` that has them,
-    /// such as that of an import or of a quorum that was installed by hand.
-    pub(super) fn read(workspace: &mut Workspace, own: &Settings) -> anyhow::Result<Self> {
-        let mut inventory = Self::parse(&workspace.read(FILE)?.unwrap_or_default())?;
-        if inventory.nodes.is_empty() {
-            for node in own.nodes()? {
-                inventory.nodes.insert(node.id, node.host);
-                inventory.ports.peer = node.port;
-            }
-            if inventory.cluster_id.is_empty() && own.has(CLUSTER_ID) {
-                inventory.cluster_id = own.text(CLUSTER_ID);
-            }
-            let Ports { rest, kafka, .. } = &mut inventory.ports;
-            for (port, setting) in [(rest, SERVER_PORT), (kafka, KAFKA_PORT)] {
-                *port = own
-                    .port(setting)
-                    .ok()
-                    .filter(|_| own.has(setting))
-                    .unwrap_or(*port);
-            }
-            let defaults = [TLS_PEERS_MODE, TLS_SERVER_MODE, AUTH_FILE];
-            if !inventory.nodes.is_empty() && !defaults.into_iter().all(|key| own.has(key)) {
-                workspace.warnings.push(ADOPTION_WARNING.to_owned());
-            }
-        }
-        Ok(inventory)
+    pub(super) fn read(workspace: &Workspace) -> anyhow::Result<Self> {
+        let file = workspace.read(FILE)?;
+        ensure!(
+            file.is_some() || !workspace.had_generated(|_| true),
+            "{FILE} is missing, and the hosts depend on what it contained; restore it"
+        );
+        Self::parse(&file.unwrap_or_default())
     }
 
     fn parse(file: &[u8]) -> anyhow::Result<Self> {
@@ -109,7 +90,7 @@ impl Inventory {
     }
 
     /// Applies the command's flags, and validates the result.
-    pub(super) fn changed_by(&self, command: &Command) -> anyhow::Result<Self> {
+    pub(super) fn changed_by(&self, command: &Command, own: &Settings) -> anyhow::Result<Self> {
         let mut next = self.clone();
         if let Some(id) = &command.cluster_id {
             ensure!(
@@ -119,14 +100,18 @@ impl Inventory {
             );
             next.cluster_id.clone_from(id);
         }
-        for host in &command.remove {
-            let mut known = self.nodes.values().chain(self.brokers.values());
+        for removal in &command.remove {
+            next.remove(removal)?;
+        }
+        let serves_kafka = !self.nodes.is_empty() && own.has(KAFKA_PORT);
+        next.adopted_brokers |=
+            serves_kafka && self.brokers.is_empty() && !command.brokers.is_empty();
+        for Member { id, host } in &command.brokers {
             ensure!(
-                known.any(|known| known == host),
-                "{FILE} has no host {host}"
+                !next.adopted_brokers || id.is_some(),
+                "the cluster may have brokers that {FILE} does not list, so pass --brokers \
+                 ID={host}; see \"Add a broker\" in docs/guides/kafka-brokers.md"
             );
-            next.nodes.retain(|_, known| known != host);
-            next.brokers.retain(|_, known| known != host);
         }
         add(&mut next.nodes, &command.nodes, "node", 1)?;
         add(&mut next.brokers, &command.brokers, "broker", 0)?;
@@ -142,8 +127,31 @@ impl Inventory {
             self.brokers.is_empty() || !next.brokers.is_empty(),
             "cannot remove the last broker, because a quorum cannot stop serving Kafka"
         );
+        for Removal { host, .. } in &command.remove {
+            if !next.has(host) {
+                next.aliases.remove(host);
+            }
+        }
         next.validate()?;
         Ok(next)
+    }
+
+    fn remove(&mut self, Removal { host, node, broker }: &Removal) -> anyhow::Result<()> {
+        let before = self.nodes.len() + self.brokers.len();
+        self.nodes.retain(|_, known| !node || known != host);
+        self.brokers.retain(|_, known| !broker || known != host);
+        match before - self.nodes.len() - self.brokers.len() {
+            0 => bail!("{FILE} has no host {host} to remove"),
+            1 => Ok(()),
+            _ => bail!(
+                "{host} has a node and a broker; pass --remove nodes/{host} or brokers/{host}"
+            ),
+        }
+    }
+
+    fn has(&self, host: &Host) -> bool {
+        let mut hosts = self.nodes.values().chain(self.brokers.values());
+        hosts.any(|known| known == host)
     }
 
     fn validate(&self) -> anyhow::Result<()> {
@@ -157,6 +165,12 @@ impl Inventory {
                 );
                 ensure!(seen.insert(host), "{host} cannot have two {role}s");
             }
+        }
+        for host in self.aliases.keys() {
+            ensure!(
+                self.has(host),
+                "{FILE} has aliases for the unknown host {host}"
+            );
         }
         let mut used = BTreeSet::new();
         let Ports {
@@ -190,15 +204,18 @@ impl Inventory {
 
     /// Updates the file, and keeps its comments.
     pub(super) fn save(&self, workspace: &mut Workspace) -> anyhow::Result<()> {
-        let file = workspace.read(FILE)?.unwrap_or_else(|| HEADER.into());
+        let Some(file) = workspace.read(FILE)? else {
+            let new = serde_json::to_value(self)?;
+            workspace.create(FILE, edit::rewrite(HEADER.as_bytes(), &new)?);
+            return Ok(());
+        };
         let old = Self::parse(&file)?;
         if old != *self {
             let file = dmq_api::files::text::normalize(&file).map_err(anyhow::Error::msg)?;
             let (old, new) = (serde_json::to_value(old)?, serde_json::to_value(self)?);
             let in_place = edit::update(&file, &old, &new)?;
-            let is_new = file == HEADER.as_bytes();
             let is_right = Self::parse(&in_place).is_ok_and(|parsed| parsed == *self);
-            if is_right && !is_new {
+            if is_right {
                 workspace.replace(FILE, in_place);
             } else {
                 workspace.replace(FILE, edit::rewrite(&file, &new)?);
@@ -217,9 +234,9 @@ impl Inventory {
         aliases.chain([host]).map(Host::to_string).collect()
     }
 
-    /// Returns the default replication factor.
-    pub(super) fn replicas(&self) -> usize {
-        self.brokers.len().min(3)
+    /// Returns the default replication factor. Adopted brokers keep the ones that they have.
+    pub(super) fn replicas(&self) -> Option<usize> {
+        (!self.adopted_brokers).then_some(self.brokers.len().min(3))
     }
 }
 

@@ -4,27 +4,38 @@ use std::collections::BTreeSet;
 
 use anyhow::{anyhow, ensure};
 use dmq_api::accounts;
+use dmq_api::files::text;
 use dmq_api::files::tokens::TokenFile;
+use dmq_settings::table::TLS_KAFKA_CERTIFICATE_FILE;
 use uuid::Uuid;
 
-use super::authority::{Authority, Form};
+use super::authority::{Authority, Form, names_in};
 use super::inventory::Inventory;
 use super::settings::Settings;
 use super::workspace::Workspace;
 
 pub(super) const ADMIN_TOKEN: &str = "admin-token";
-const ACCOUNTS: &str = "accounts.yaml";
+pub(super) const ACCOUNTS: &str = "accounts.yaml";
 const UNIT: &str = "dmq-metadata@.service";
 
 pub(super) fn certificates(
     workspace: &mut Workspace,
     inventory: &Inventory,
+    own: &Settings,
     peer: &mut Authority,
     client: &mut Authority,
     mut kafka: Option<&mut Authority>,
 ) -> anyhow::Result<()> {
     for (id, host) in &inventory.nodes {
         let dir = format!("nodes/{host}");
+        let cluster = format!("dmq://{}/", inventory.cluster_id);
+        for name in names_in(workspace, &format!("{dir}/node.pem"))? {
+            ensure!(
+                !name.starts_with("dmq://") || name.starts_with(&cluster),
+                "{dir}/node.pem is for {name}, and a cluster's ID cannot change; restore clusterId \
+                 in cluster.yaml, or use another --dir"
+            );
+        }
         let mut certify = |authority: &mut Authority, file, subject, names: &BTreeSet<String>| {
             authority.trust_in(workspace, &dir)?;
             authority.certify(
@@ -36,12 +47,17 @@ pub(super) fn certificates(
             )
         };
         let hosts = inventory.names(host);
-        let uri = BTreeSet::from([format!("dmq://{}/node/{id}", inventory.cluster_id)]);
+        let uri = BTreeSet::from([format!("{cluster}node/{id}")]);
         certify(peer, "node", "dmq-metadata", &uri)?;
         certify(client, "rest", "dmq-metadata", &(&hosts | &uri))?;
-        if let Some(kafka) = &mut kafka {
+        match &mut kafka {
+            // The brokers' ACLs may name the subject of the user's certificate.
+            Some(kafka) if own.has(TLS_KAFKA_CERTIFICATE_FILE) => {
+                kafka.trust_in(workspace, &dir)?
+            }
             // With one subject for all nodes, the brokers need no change when a node is added.
-            certify(kafka, "kafka", "controller", &hosts)?;
+            Some(kafka) => certify(kafka, "kafka", "controller", &hosts)?,
+            None => {}
         }
     }
     Ok(())
@@ -54,13 +70,26 @@ pub(super) fn files(
     settings: &Settings,
 ) -> anyhow::Result<()> {
     credentials(workspace)?;
-    let unit = workspace.source(UNIT, include_str!("templates/dmq-metadata@.service"))?;
+    let unit = unit(
+        workspace,
+        UNIT,
+        include_str!("templates/dmq-metadata@.service"),
+    )?;
     let script = install_script("dmq", "dmq-metadata");
     for (id, host) in &inventory.nodes {
         let dir = format!("nodes/{host}");
         workspace.generate(&format!("{dir}/quorum.yaml"), settings.render(*id)?)?;
         workspace.generate(&format!("{dir}/{UNIT}"), unit.as_slice())?;
         workspace.generate(&format!("{dir}/install.sh"), script.as_str())?;
+        if let Some(name) = settings.file(TLS_KAFKA_CERTIFICATE_FILE) {
+            ensure!(
+                workspace.has_generated(&format!("{dir}/{name}"))
+                    || workspace.read(name)?.is_none()
+                    || names_in(workspace, name)?.contains(&host.to_string()),
+                "every node would get {name}, but it does not list {host}, so brokers could reject \
+                 it; move it and its key to the directory of each node that they are for"
+            );
+        }
         for name in settings.files() {
             copy(workspace, name, &dir)?;
         }
@@ -70,12 +99,6 @@ pub(super) fn files(
 
 /// Creates the admin token and the accounts, or checks the user's.
 fn credentials(workspace: &mut Workspace) -> anyhow::Result<()> {
-    ensure!(
-        workspace.read(ADMIN_TOKEN)?.is_some()
-            || !workspace.had_generated(|file| file.ends_with(ADMIN_TOKEN)),
-        "{ADMIN_TOKEN} is missing, and the nodes would not accept a new one; copy it back from a \
-         node's directory"
-    );
     // Two v4 UUIDs provide 244 random bits.
     let token = format!("{}{}\n", Uuid::new_v4().simple(), Uuid::new_v4().simple());
     let tokens = TokenFile::parse(&workspace.source(ADMIN_TOKEN, &token)?);
@@ -108,6 +131,15 @@ fn copy(workspace: &mut Workspace, name: &str, dir: &str) -> anyhow::Result<()> 
         ));
     }
     Ok(())
+}
+
+/// Returns a systemd unit, without the byte order mark that some editors add.
+pub(super) fn unit(
+    workspace: &mut Workspace,
+    name: &str,
+    initial: &str,
+) -> anyhow::Result<Vec<u8>> {
+    text::normalize(&workspace.source(name, initial)?).map_err(|why| anyhow!("{name}: {why}"))
 }
 
 /// Returns the script that installs a host's directory for a service, which runs as `user`.

@@ -95,9 +95,7 @@ impl Settings {
 
     /// Catches what would otherwise only show when a node or a broker fails to start.
     fn check_kafka(&self, inventory: &Inventory) -> anyhow::Result<()> {
-        let requires_tls = self
-            .text(key::TLS_KAFKA_MODE)
-            .eq_ignore_ascii_case("required");
+        let requires_tls = self.is(key::TLS_KAFKA_MODE, "required");
         let authenticates = self.has(key::KAFKA_SASL_MECHANISMS)
             || (requires_tls && self.has(key::TLS_KAFKA_CA_FILE));
         ensure!(
@@ -118,8 +116,43 @@ impl Settings {
         Ok(())
     }
 
-    pub(super) fn has(&self, setting: Setting) -> bool {
+    /// Explains why the nodes would not start, if they have an open port without `insecure`. This is
+    /// no error, because a rollback to 0.6.0 needs such files.
+    pub(super) fn open_port_warning(&self) -> Option<String> {
+        let is_closed = self.has(key::AUTH_FILE) && self.is(key::TLS_PEERS_MODE, "required");
+        (!is_closed && !self.is(key::INSECURE, "true")).then(|| {
+            format!(
+                "{FILE} leaves the REST or peer port open, so nodes that listen beyond loopback \
+                 will not start without `insecure: true`"
+            )
+        })
+    }
+
+    /// Returns the keys whose certificates the command does not issue.
+    pub(super) fn own_certificates(&self, inventory: &Inventory) -> Vec<&'static str> {
+        let issued = defaults(inventory);
+        let is_issued = |path: &str, value: &Value| {
+            path != key::TLS_KAFKA_CERTIFICATE_FILE.path && issued.0.values().any(|it| it == value)
+        };
+        let own = self.0.iter().filter(|(path, value)| {
+            path.ends_with("certificate-file") && !value.is_null() && !is_issued(path, value)
+        });
+        own.map(|(path, _)| *path).collect()
+    }
+
+    /// Whether the key is there, even without a value.
+    pub(super) fn mentions(&self, setting: Setting) -> bool {
         self.0.contains_key(setting.path)
+    }
+
+    pub(super) fn has(&self, setting: Setting) -> bool {
+        self.0
+            .get(setting.path)
+            .is_some_and(|value| !value.is_null())
+    }
+
+    pub(super) fn is(&self, setting: Setting, word: &str) -> bool {
+        self.text(setting).trim().eq_ignore_ascii_case(word)
     }
 
     /// Returns a setting's value, or else the node's own default.
@@ -150,8 +183,12 @@ impl Settings {
     /// Returns the names of the files that the settings expect in a node's directory.
     pub(super) fn files(&self) -> impl Iterator<Item = &str> {
         let paths = self.0.iter().filter(|(path, _)| path.ends_with("file"));
-        let names = paths.filter_map(|(_, value)| value.as_str()?.strip_prefix(NODE_DIR));
-        names.filter(|name| !name.contains('/'))
+        paths.filter_map(|(_, value)| file_name(value))
+    }
+
+    /// Returns the name of the file that one setting expects in a node's directory.
+    pub(super) fn file(&self, setting: Setting) -> Option<&str> {
+        file_name(self.0.get(setting.path)?)
     }
 
     /// Renders the configuration file of a node.
@@ -210,6 +247,11 @@ fn defaults(inventory: &Inventory) -> Settings {
             .map(|(setting, value)| (setting.path, value))
             .collect(),
     )
+}
+
+fn file_name(value: &Value) -> Option<&str> {
+    let name = value.as_str()?.strip_prefix(NODE_DIR);
+    name.filter(|name| !name.contains('/'))
 }
 
 fn text_of(value: &Value) -> String {

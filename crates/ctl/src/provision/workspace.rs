@@ -2,7 +2,8 @@
 //!
 //! A *source* file is created once and then belongs to the user. A *generated* file is derived from
 //! the sources. Its digest is recorded, so that a later run can tell the user's edits from its own
-//! output.
+//! output. While files are being replaced, both the old and the new digest are on record, so that
+//! the next run can finish one that was killed.
 
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, Permissions};
@@ -10,10 +11,10 @@ use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf, absolute};
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use dmq_api::rest::security::fingerprint;
 use serde::{Deserialize, Serialize};
-use tempfile::NamedTempFile;
+use tempfile::{NamedTempFile, TempPath};
 
 const DIGESTS: &str = ".generated.json";
 
@@ -38,6 +39,29 @@ impl Digest {
     }
 }
 
+/// One atomic change to the directory.
+enum Step {
+    Create(PathBuf, TempPath),
+    Replace(PathBuf, TempPath),
+    Remove(PathBuf),
+}
+
+impl Step {
+    fn apply(self) -> anyhow::Result<()> {
+        match self {
+            // Another run may have created a CA since this one looked.
+            Self::Create(path, part) => part.persist_noclobber(path)?,
+            Self::Replace(path, part) => part.persist(path)?,
+            Self::Remove(path) => {
+                fs::remove_file(&path)?;
+                // This fails, as it should, while the directory has other files.
+                let _ = path.parent().map(fs::remove_dir);
+            }
+        }
+        Ok(())
+    }
+}
+
 pub(super) struct Workspace {
     dir: PathBuf,
     earlier: BTreeMap<String, Digest>,
@@ -57,8 +81,16 @@ impl Workspace {
             replaced: BTreeMap::new(),
             warnings: Vec::new(),
         };
-        if let Some(file) = workspace.read(DIGESTS)? {
-            workspace.earlier = serde_json::from_slice(&file).context(DIGESTS)?;
+        let file = workspace.read(DIGESTS)?.unwrap_or_else(|| "{}".into());
+        let recorded: BTreeMap<String, Vec<Digest>> =
+            serde_json::from_slice(&file).context(DIGESTS)?;
+        for (name, digests) in recorded {
+            let file = workspace.read(&name)?.unwrap_or_default();
+            // If both match, one version of the file begins with the other.
+            let matching = digests.iter().filter(|it| it.appended(&file).is_some());
+            if let Some(digest) = matching.max_by_key(|it| it.length).or(digests.first()) {
+                workspace.earlier.insert(name, digest.clone());
+            }
         }
         Ok(workspace)
     }
@@ -80,12 +112,24 @@ impl Workspace {
         }
     }
 
-    /// Returns a source file, which is created with `initial` if it does not exist.
+    /// Returns a source file, which is created with `initial` if it has never existed.
     pub(super) fn source(&mut self, name: &str, initial: &str) -> anyhow::Result<Vec<u8>> {
-        Ok(self.read(name)?.unwrap_or_else(|| {
-            self.created.insert(name.to_owned(), initial.into());
-            initial.into()
-        }))
+        if let Some(file) = self.read(name)? {
+            return Ok(file);
+        }
+        let on_host = format!("/{name}");
+        ensure!(
+            !self.had_generated(|file| file.ends_with(&on_host)),
+            "{name} is missing, and the hosts depend on what it contained; restore it, if need be \
+             from a host's directory"
+        );
+        self.create(name, initial.into());
+        Ok(initial.into())
+    }
+
+    /// Creates a file that does not exist.
+    pub(super) fn create(&mut self, name: &str, content: Vec<u8>) {
+        self.created.insert(name.to_owned(), content);
     }
 
     /// Overwrites a file. The caller must have kept the user's edits.
@@ -138,7 +182,18 @@ impl Workspace {
     }
 
     /// Writes the changes, and returns the names of the files that have changed.
-    pub(super) fn commit(mut self) -> anyhow::Result<Vec<String>> {
+    pub(super) fn commit(self) -> anyhow::Result<Vec<String>> {
+        let obsolete = self.obsolete()?;
+        let written = self.created.keys().chain(self.replaced.keys());
+        let mut changed: Vec<String> = written.chain(&obsolete).cloned().collect();
+        changed.sort();
+        self.steps(&obsolete)
+            .and_then(|steps| steps.into_iter().try_for_each(Step::apply))
+            .with_context(|| format!("cannot write to {}", self.dir.display()))?;
+        Ok(changed)
+    }
+
+    fn obsolete(&self) -> anyhow::Result<Vec<String>> {
         let mut obsolete = Vec::new();
         for (name, digest) in &self.earlier {
             let is_unedited = self
@@ -148,64 +203,65 @@ impl Workspace {
                 obsolete.push(name.clone());
             }
         }
-        let written = self.created.keys().chain(self.replaced.keys());
-        let mut changed: Vec<String> = written.chain(&obsolete).cloned().collect();
-        changed.sort();
-        if self.generated != self.earlier {
-            self.replace(DIGESTS, serde_json::to_vec_pretty(&self.generated)?);
-        }
-        self.write(&obsolete)
-            .with_context(|| format!("cannot write to {}", self.dir.display()))?;
-        Ok(changed)
+        Ok(obsolete)
     }
 
-    /// Stages every file before it renames any, so that a full disk cannot part a certificate from
-    /// its key.
-    fn write(&self, obsolete: &[String]) -> anyhow::Result<()> {
-        let (created, replaced) = (self.stage(&self.created)?, self.stage(&self.replaced)?);
-        for (path, part) in created {
-            // Another run may have created a CA since this one looked.
-            part.persist_noclobber(path)?;
+    /// Stages every file before any is renamed, so that a full disk changes nothing.
+    fn steps(&self, obsolete: &[String]) -> anyhow::Result<Vec<Step>> {
+        let mut steps = Vec::new();
+        for (name, content) in &self.created {
+            steps.push(self.stage(name, content, Step::Create)?);
         }
-        for (path, part) in replaced {
-            part.persist(path)?;
+        if self.generated != self.earlier {
+            let both = record(self.earlier.iter().chain(&self.generated))?;
+            steps.push(self.stage(DIGESTS, &both, Step::Replace)?);
         }
-        for path in obsolete.iter().map(|name| self.path(name)) {
-            fs::remove_file(&path)?;
-            // This fails, as it should, while the directory has other files.
-            let _ = path.parent().map(fs::remove_dir);
+        for (name, content) in &self.replaced {
+            steps.push(self.stage(name, content, Step::Replace)?);
         }
-        Ok(())
+        steps.extend(obsolete.iter().map(|name| Step::Remove(self.path(name))));
+        let digests = record(self.generated.iter())?;
+        if !steps.is_empty() || self.read(DIGESTS)?.as_ref() != Some(&digests) {
+            steps.push(self.stage(DIGESTS, &digests, Step::Replace)?);
+        }
+        Ok(steps)
     }
 
     fn stage(
         &self,
-        files: &BTreeMap<String, Vec<u8>>,
-    ) -> anyhow::Result<Vec<(PathBuf, tempfile::TempPath)>> {
-        let mut staged = Vec::new();
-        for (name, content) in files {
-            let path = self.path(name);
-            // Resolve symlinks so that the target is replaced, not the link.
-            let path = path.canonicalize().unwrap_or(path);
-            let parent = path.parent().unwrap_or(&self.dir);
-            DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(parent)?;
-            let mut part = NamedTempFile::new_in(parent)?;
-            part.write_all(content)?;
-            let mode = if content.starts_with(b"#!") {
-                0o700
-            } else {
-                0o600
-            };
-            part.as_file()
-                .set_permissions(Permissions::from_mode(mode))?;
-            part.as_file().sync_all()?;
-            staged.push((path, part.into_temp_path()));
-        }
-        Ok(staged)
+        name: &str,
+        content: &[u8],
+        step: fn(PathBuf, TempPath) -> Step,
+    ) -> anyhow::Result<Step> {
+        let path = self.path(name);
+        // Resolve symlinks so that the target is replaced, not the link.
+        let path = path.canonicalize().unwrap_or(path);
+        let parent = path.parent().unwrap_or(&self.dir);
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(parent)?;
+        let mut part = NamedTempFile::new_in(parent)?;
+        part.write_all(content)?;
+        let mode = if content.starts_with(b"#!") {
+            0o700
+        } else {
+            0o600
+        };
+        part.as_file()
+            .set_permissions(Permissions::from_mode(mode))?;
+        part.as_file().sync_all()?;
+        Ok(step(path, part.into_temp_path()))
     }
+}
+
+/// Renders the digests that each file may have.
+fn record<'a>(digests: impl Iterator<Item = (&'a String, &'a Digest)>) -> anyhow::Result<Vec<u8>> {
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for (name, digest) in digests {
+        by_name.entry(name).or_default().push(digest);
+    }
+    Ok(serde_json::to_vec_pretty(&by_name)?)
 }
 
 #[cfg(test)]
@@ -216,6 +272,27 @@ mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(32))]
+
+        /// Each run is killed after some of its steps, except for the last.
+        #[test]
+        fn next_run_finishes_killed_ones(
+            runs in prop::collection::vec((prop::array::uniform2(prop::option::of("[ab]{1,2}")), 0..5_usize), 2..6),
+        ) {
+            let (dir, names) = (tempfile::tempdir().unwrap(), ["host/a", "host/b"]);
+            for (index, (contents, survived)) in runs.iter().enumerate() {
+                let mut workspace = Workspace::open(dir.path()).unwrap();
+                for (name, content) in names.iter().zip(contents) {
+                    if let Some(content) = content {
+                        workspace.generate(name, content.as_str()).unwrap();
+                    }
+                }
+                let steps = workspace.steps(&workspace.obsolete().unwrap()).unwrap();
+                let count = if index + 1 == runs.len() { steps.len() } else { *survived };
+                steps.into_iter().take(count).try_for_each(Step::apply).unwrap();
+            }
+            let files = names.map(|name| fs::read_to_string(dir.path().join(name)).ok());
+            prop_assert_eq!(&files, &runs.last().unwrap().0);
+        }
 
         /// Generated text has only letters, and each edit adds a digit at some position.
         #[test]

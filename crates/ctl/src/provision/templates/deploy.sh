@@ -77,6 +77,7 @@ restart_nodes() {
 
 restart_brokers() {
   local broker
+  [[ $brokers ]] || fail 'cluster.yaml lists no brokers; see docs/guides/restart-brokers.md'
   for broker in $brokers; do
     ctl brokers wait --safe-to-restart "${broker%=*}" "$@"
     send "brokers/${broker#*=}"
