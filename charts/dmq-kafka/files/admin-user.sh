@@ -1,4 +1,17 @@
 # Sets the SCRAM credential of `admin`, over the brokers' own listener.
+
+# Setting even the same password would end admin's delegation tokens.
+if [ -n "${HAS_TOKENS:-}" ]; then
+  . /etc/kafka/chart/client.sh
+  for _ in 1 2 3; do
+    if output=$(/opt/kafka/bin/kafka-topics.sh --bootstrap-server "$BOOTSTRAP" \
+      --command-config /tmp/client.properties --list 2>&1); then
+      exit 0
+    fi
+    case $output in *SaslAuthenticationException*) break ;; esac
+  done
+fi
+
 cat > /tmp/broker.properties <<END
 security.protocol=SASL_PLAINTEXT
 sasl.mechanism=PLAIN

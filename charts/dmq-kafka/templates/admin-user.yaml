@@ -11,6 +11,9 @@ spec:
       resources: {{ include "dmq-kafka.hookResources" . }}
       env:
         {{- include "dmq-kafka.env" . | nindent 8 }}
+        {{- if .Values.scram.tokenSecretName }}
+        - {name: HAS_TOKENS, value: "true"}
+        {{- end }}
       {{- include "dmq-kafka.container" . | nindent 6 }}
 {{- end -}}
 

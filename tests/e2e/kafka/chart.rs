@@ -292,6 +292,8 @@ fn enable_tokens(release: &mut Release) -> anyhow::Result<()> {
          username=\"{}\" password=\"{}\" tokenauth=true;",
         cells[0], cells[1]
     );
+    // The hook that sets the password of `admin` must not end the token.
+    release.upgrade("hookLabels.again=true")?;
     // The later of two lines counts.
     let script = format!(
         "echo '{login}' | cat /tmp/client.properties - > /tmp/token.properties && \
