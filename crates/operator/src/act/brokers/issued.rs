@@ -102,7 +102,20 @@ impl BrokerActor<'_> {
         let api = Api::<Node>::all(self.client.clone());
         let nodes = api.list(&ListParams::default().limit(NODES_MAX)).await;
         let nodes = nodes.doing("listing Kubernetes nodes");
-        let nodes = nodes.map_err(|error| error.to_string())?.into_iter();
+        let nodes = nodes.map_err(|error| error.to_string())?;
+        // A restart onto a node that is left out would cause another renewal, and more restarts.
+        if nodes
+            .metadata
+            .continue_
+            .as_ref()
+            .is_some_and(|it| !it.is_empty())
+        {
+            return Err(format!(
+                "a certificate cannot cover more than {NODES_MAX} Kubernetes nodes; set the \
+                 chart's external.host"
+            ));
+        }
+        let nodes = nodes.into_iter();
         let addresses = nodes.filter_map(|node| node.status?.addresses).flatten();
         let addresses = addresses.filter(|entry| entry.type_.ends_with("IP"));
         Ok(addresses.map(|entry| entry.address).collect())

@@ -25,13 +25,22 @@ struct Fixture {
 
 impl Fixture {
     fn new(hosts: &'static str) -> Self {
+        Self::with_node_list(hosts, "")
+    }
+
+    /// `next_page` is the list's token for more nodes, or empty.
+    fn with_node_list(hosts: &'static str, next_page: &'static str) -> Self {
         let secrets = Arc::<Mutex<BTreeMap<String, Secret>>>::default();
         let stored = Arc::clone(&secrets);
         let api = Api::new(move |request| {
             let mut stored = stored.lock().unwrap();
             if request.path.ends_with("/nodes") {
                 let node = |address| json!({"status": {"addresses": [{"type": "InternalIP", "address": address}]}});
-                return (200, json!({"items": [node("10.0.0.1"), node("fd00::2")]}));
+                let items = [node("10.0.0.1"), node("fd00::2")];
+                return (
+                    200,
+                    json!({"metadata": {"continue": next_page}, "items": items}),
+                );
             }
             if request.method == "GET" {
                 let found = stored.get(request.path.rsplit('/').next().unwrap());
@@ -183,4 +192,11 @@ async fn unusable_ca_or_host_is_reported_and_restarts_nothing() {
     (fixture.secrets.lock().unwrap()).insert(AUTHORITY.to_owned(), authority);
     let (state, writes) = fixture.reconcile(0).await;
     assert!(writes == 0 && state.rejection.unwrap().contains("must be a CA"));
+}
+
+#[tokio::test]
+async fn too_many_nodes_are_reported_and_not_left_out() {
+    let fixture = Fixture::with_node_list("kafka,{nodes}", "more");
+    let rejection = fixture.reconcile(0).await.0.rejection.unwrap();
+    assert!(rejection.contains("external.host"), "{rejection}");
 }
