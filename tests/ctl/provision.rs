@@ -146,12 +146,23 @@ fn bad_input_writes_nothing() -> anyhow::Result<()> {
         is_rejected(&shell, flags, reason)?;
     }
     let shell = provisioned()?;
+    for (flags, reason) in [
+        ("--cluster-id other", "belongs to the cluster prod"),
+        ("--nodes 1=other", "--remove meta-1"),
+        ("--remove other", "has no host other"),
+        ("--remove k0,k1,k2,k3", "last broker"),
+    ] {
+        is_rejected(&shell, flags, reason)?;
+    }
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs dmqctl and openssl: cargo xtask test ctl"]
+fn bad_edits_write_nothing() -> anyhow::Result<()> {
+    let shell = provisioned()?;
     shell.out("cp -a prod saved")?;
     for (edit, flags, reason) in [
-        (":", "--cluster-id other", "belongs to the cluster prod"),
-        (":", "--nodes 1=other", "--remove meta-1"),
-        (":", "--remove other", "has no host other"),
-        (":", "--remove k0,k1,k2,k3", "last broker"),
         ("echo 'server.prot: 1' > quorum.yaml", "", "not a setting"),
         ("echo 'tls.peers.mode: on' > quorum.yaml", "", "must be"),
         (
@@ -169,11 +180,7 @@ fn bad_input_writes_nothing() -> anyhow::Result<()> {
             "",
             "secure-kafka.md",
         ),
-        (
-            "echo node.id=1 > broker.properties",
-            "",
-            "must not set node.id",
-        ),
+        ("echo node.id=1 > broker.properties", "", "not set node.id"),
         ("echo '  - name: a' >> accounts.yaml", "", "accounts.yaml"),
         ("sed -i s/9091/9092/ cluster.yaml", "", "port 9092 twice"),
         ("rm admin-token", "", "admin-token is missing"),

@@ -202,7 +202,7 @@ fn is_pair(certificate: &[u8], key: &[u8]) -> bool {
 /// Returns the names in a file's first certificate, if it has one.
 pub(super) fn names_in(workspace: &Workspace, file: &str) -> anyhow::Result<BTreeSet<String>> {
     let leaf = read_pem(workspace, file)?.and_then(|pem| describe(&pem).ok());
-    Ok(leaf.map(|leaf| leaf.names).unwrap_or_default())
+    Ok(leaf.map_or_default(|leaf| leaf.names))
 }
 
 fn read_pem(workspace: &Workspace, name: &str) -> anyhow::Result<Option<String>> {

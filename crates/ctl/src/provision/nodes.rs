@@ -53,7 +53,7 @@ pub(super) fn certificates(
         match &mut kafka {
             // The brokers' ACLs may name the subject of the user's certificate.
             Some(kafka) if own.has(TLS_KAFKA_CERTIFICATE_FILE) => {
-                kafka.trust_in(workspace, &dir)?
+                kafka.trust_in(workspace, &dir)?;
             }
             // With one subject for all nodes, the brokers need no change when a node is added.
             Some(kafka) => certify(kafka, "kafka", "controller", &hosts)?,

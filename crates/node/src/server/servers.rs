@@ -76,13 +76,11 @@ impl Servers {
             Some(_) => Surface::Api,
             None => Surface::Full,
         };
+        let serve = |listener, surface| {
+            clients.spawn(serve_rest(rest.clone(), listener, surface, stopped.clone()))
+        };
         let mut tasks = vec![
-            clients.spawn(serve_rest(
-                rest.clone(),
-                ports.rest,
-                surface,
-                stopped.clone(),
-            )),
+            serve(ports.rest, surface),
             tokio::spawn(serve_peers(
                 components.service(),
                 ports.peers,
@@ -96,9 +94,7 @@ impl Servers {
             (ports.controller, Surface::Controller),
         ];
         for (listener, surface) in optional {
-            let Some(listener) = listener else { continue };
-            let serving = serve_rest(rest.clone(), listener, surface, stopped.clone());
-            tasks.push(clients.spawn(serving));
+            tasks.extend(listener.map(|listener| serve(listener, surface)));
         }
         if let (Some(listener), Some(state), Some(kafka), Some(runtime)) = (
             ports.kafka,

@@ -79,6 +79,7 @@ impl Stored {
     }
 
     /// Rejects every quota, and the ACLs for the host `bad`.
+    #[expect(clippy::result_large_err, reason = "the error is the response")]
     fn controller(&mut self, method: &Method, uri: &Uri, body: &str) -> Result<Value, Problem> {
         let route = uri.path().rsplit('/').next().unwrap();
         if method == Method::GET {
