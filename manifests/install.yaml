@@ -1186,7 +1186,7 @@ spec:
                   rule: "!has(self.digest) || self.digest.matches('^sha256:[a-f0-9]{64}$')"
               insecure:
                 default: false
-                description: If true, the REST API needs no token unless `auth` is set, and is served in plaintext unless `tls.clients` is set. Any client can then read and write, except on the admin endpoints.
+                description: If true, the REST API needs no token unless `auth` is set, and is served in plaintext unless `tls.clients` is set. Any client can then read and write, except on the admin endpoints. Every other setting that opens a port requires this too.
                 type: boolean
               kafka:
                 description: Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the defaults. The brokers' settings are published in the ConfigMap and the Secret `<name>-kafka`. Requires feature level 6. Adding this field triggers a rolling restart, and it cannot be removed.
@@ -2708,7 +2708,7 @@ spec:
                 description: TLS for peer and client connections.
                 properties:
                   clients:
-                    description: TLS for the REST API. The CAs that clients must trust are published in the Secret `<name>-client-ca`. Defaults to `SelfManaged`, unless `insecure` is set or the quorum was created before 0.7.0.
+                    description: TLS for the REST API. The CAs that clients must trust are published in the Secret `<name>-client-ca`. Defaults to `SelfManaged`, unless `insecure` is set, or the quorum was created with it or before 0.7.0.
                     properties:
                       allowPlaintext:
                         default: false

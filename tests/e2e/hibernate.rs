@@ -20,11 +20,7 @@ fn hibernation_keeps_data_and_protection_blocks_deletion() -> anyhow::Result<()>
     quorum.wait_settled()?;
     let loaded = &quorum.read_pod("meta-0", "/quorum")?["security"];
     let modes = [&loaded["peers"]["mode"], &loaded["server"]["mode"]];
-    assert_eq!(
-        modes,
-        ["required", "disabled"],
-        "default TLS modes of a new quorum"
-    );
+    assert_eq!(modes, ["required"; 2], "default TLS modes of a new quorum");
     let load = Load::start(namespace.name(), "load", "meta-controller")?;
     load.wait_more(200)?;
     load.stop()?;

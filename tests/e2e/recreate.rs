@@ -11,6 +11,7 @@ fn spec(replicas: u8, when_deleted: &str) -> String {
   store: {{sqlite: {{storage: {{size: 1Gi}}}}}}
   storage: {{size: 1Gi, retentionPolicy: {{whenDeleted: {when_deleted}}}}}
   tls: {{clients: {{mode: SelfManaged, allowPlaintext: true}}}}
+  insecure: true
   auth: {{required: false, tokens: [reader]}}
   recovery: {{memberReplacement: Automatic}}
   updateStrategy: {{minReadySeconds: 1}}"

@@ -73,6 +73,10 @@ use crate::tls::{Certificates, ClientTls, Port, Tls};
 )]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = rules)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "they are independent fields of the API"
+)]
 pub struct DmqMetadataClusterSpec {
     /// Number of nodes: 1, 3, 5 or 7. Every node is a voter. You can change this at any time,
     /// including with `kubectl scale`. New nodes are promoted together once they have all caught
@@ -168,6 +172,7 @@ pub struct DmqMetadataClusterSpec {
     pub tls: Option<Tls>,
     /// If true, the REST API needs no token unless `auth` is set, and is served in plaintext unless
     /// `tls.clients` is set. Any client can then read and write, except on the admin endpoints.
+    /// Every other setting that opens a port requires this too.
     #[serde(default)]
     pub insecure: bool,
     /// Authentication for the REST API. If omitted, clients need a token, unless `insecure` is set.

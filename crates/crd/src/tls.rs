@@ -16,8 +16,8 @@ pub struct Tls {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peers: Option<Certificates>,
     /// TLS for the REST API. The CAs that clients must trust are published in the Secret
-    /// `<name>-client-ca`. Defaults to `SelfManaged`, unless `insecure` is set or the quorum was
-    /// created before 0.7.0.
+    /// `<name>-client-ca`. Defaults to `SelfManaged`, unless `insecure` is set, or the quorum was
+    /// created with it or before 0.7.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientTls>,
 }

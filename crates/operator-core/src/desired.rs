@@ -63,7 +63,7 @@ pub use self::create_once::{
 pub use self::digest::{APPLIED, MarkedStatefulSet};
 pub use self::effective::{cluster_domain, cluster_id, image, rest_url, version};
 pub use self::manifest::{OwnedResource, digest};
-pub use self::meta::{Desired, FIRST_INCARNATION, Size};
+pub use self::meta::{Defaults, Desired, FIRST_INCARNATION, Size};
 pub use self::monitoring::monitoring_kinds;
 pub use self::node::{FORMAT, NODE};
 pub use self::pod::KUBECTL_RESTARTED_AT;

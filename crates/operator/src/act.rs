@@ -60,9 +60,7 @@ impl<'a> Actor<'a> {
             .with_incarnation(observation.incarnation())
             .with_size(observation.size)
             .with_forwarding(observation.all_forward)
-            .with_default_requests(observation.default_requests)
-            .with_default_replication(observation.default_replication)
-            .with_secure_defaults(observation.secure_defaults)
+            .with_defaults(observation.defaults)
             .with_protection(crate::plan::protection(observed));
         Self {
             context,

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use dmq_crd::names::{self, annotation};
 use dmq_crd::{BackupFile, DmqMetadataCluster, MemberReplacement, Reason};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{self as core, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Client, ResourceExt};
 
@@ -38,11 +38,11 @@ use self::reads::{FirstReads, Reader};
 pub use self::security::{Secrets, source_name};
 use crate::access::{Access, Token, pods_with_tls};
 use crate::convert;
-use crate::desired::{self, Desired, MarkedStatefulSet, Size};
+use crate::desired::{self, Defaults, Desired, MarkedStatefulSet, Size};
 use crate::error::{Error, ErrorContext as _};
 use crate::key::Key;
 use crate::member_client::{self, MemberClient};
-use crate::observed::{CreateOnce, Observed, Pod, Problem};
+use crate::observed::{CreateOnce, Observed, Pod, Problem, Security};
 use crate::plan;
 use crate::settings::Settings;
 use crate::streams::FollowedPod;
@@ -63,12 +63,8 @@ pub struct Observation {
     pub lost_restart_annotation: Option<String>,
     /// Whether every node forwards requests to the controller.
     pub all_forward: bool,
-    /// Whether the containers get default resource requests.
-    pub default_requests: bool,
-    /// Whether Kafka's topics get three replicas by default.
-    pub default_replication: bool,
-    /// Whether a token and TLS are required by default. `state` has the spec with those defaults.
-    pub secure_defaults: bool,
+    /// The defaults that the quorum has. The spec in `state` includes those for security.
+    pub defaults: Defaults,
     /// The operator's admin token, if it exists.
     pub token: Option<Token>,
     /// TLS and account Secrets.
@@ -180,8 +176,7 @@ pub async fn observe(
     let desired = desired
         .with_size(observation.size)
         .with_forwarding(observation.all_forward)
-        .with_default_requests(observation.default_requests)
-        .with_default_replication(observation.default_replication)
+        .with_defaults(observation.defaults)
         .with_protection(plan::protection(&observation.state));
     record_applied(&mut observation, &desired);
     observation.state.needs_retention = observation.needs_retention(&desired);
@@ -195,29 +190,17 @@ fn partial_observation(
     access: Access,
     member_client: Arc<MemberClient>,
 ) -> (Observation, Vec<Target>) {
-    let mut cluster = first.cluster;
-    let port = cluster.spec.service.rest_port;
+    let port = first.cluster.spec.service.rest_port;
     let (identity, set) = (first.identity.as_ref(), first.stateful_set.as_ref());
     let owner = set.and_then(ResourceExt::uid);
     let pods = convert::pods(&first.pods, owner.as_deref().unwrap_or_default());
     let security = security::of_pods(set, &first.pods, &pods);
-    let secure_defaults = desired::has_secure_defaults(identity, &security);
-    if secure_defaults {
+    let defaults = defaults(&first, &security);
+    let mut cluster = first.cluster;
+    if defaults.security {
         desired::apply_secure_defaults(&mut cluster.spec);
     }
-    let with_tls = pods_with_tls(&first.pods);
-    let url =
-        |pod: &Pod| member_client::url(pod.ip.as_deref()?, port, with_tls.contains(&pod.name));
-    let urls: BTreeMap<i32, String> = pods
-        .iter()
-        .filter_map(|(ordinal, pod)| Some((*ordinal, url(pod)?)))
-        .collect();
-    let targets = urls.iter().map(|(ordinal, url)| Target {
-        ordinal: *ordinal,
-        url: url.clone(),
-        ready: pods.get(ordinal).is_some_and(|pod| pod.ready),
-    });
-    let targets = targets.collect();
+    let (urls, targets) = addresses(&first.pods, &pods, port);
     let living = set.filter(|set| set.metadata.deletion_timestamp.is_none());
     let owners = [cluster.uid(), living.and_then(ResourceExt::uid)];
     let owners: Vec<String> = owners.into_iter().flatten().collect();
@@ -227,8 +210,6 @@ fn partial_observation(
     invalid.extend(desired::restore_conflict(identity, &cluster));
     invalid.extend(desired::undeclared_openings(&cluster));
     let all_pods = first.pods.iter().chain(&first.tasks);
-    let default_replication =
-        desired::has_default_replication(&cluster, identity, set, &first.pods);
     let observed = Observed {
         invalid,
         settings,
@@ -259,9 +240,7 @@ fn partial_observation(
         lost_restart_annotation: convert::lost_restart_annotation(&first.pods, set),
         claims: retained_claims(first.claims, &observed),
         all_forward: false,
-        default_requests: desired::has_default_requests(identity, set, &first.pods),
-        default_replication,
-        secure_defaults,
+        defaults,
         state: observed,
         resources: first.resources,
         token: first.token,
@@ -271,6 +250,37 @@ fn partial_observation(
         urls,
     };
     (observation, targets)
+}
+
+fn defaults(first: &FirstReads, security: &Security) -> Defaults {
+    let (identity, set) = (first.identity.as_ref(), first.stateful_set.as_ref());
+    Defaults {
+        requests: desired::has_default_requests(identity, set, &first.pods),
+        replication: desired::has_default_replication(&first.cluster, identity, set, &first.pods),
+        security: desired::has_secure_defaults(&first.cluster.spec, identity, security),
+    }
+}
+
+/// Returns each pod's REST URL, and the nodes to query.
+fn addresses(
+    live: &[core::Pod],
+    pods: &BTreeMap<i32, Pod>,
+    port: u16,
+) -> (BTreeMap<i32, String>, Vec<Target>) {
+    let with_tls = pods_with_tls(live);
+    let url =
+        |pod: &Pod| member_client::url(pod.ip.as_deref()?, port, with_tls.contains(&pod.name));
+    let urls: BTreeMap<i32, String> = pods
+        .iter()
+        .filter_map(|(ordinal, pod)| Some((*ordinal, url(pod)?)))
+        .collect();
+    let targets = urls.iter().map(|(ordinal, url)| Target {
+        ordinal: *ordinal,
+        url: url.clone(),
+        ready: pods.get(ordinal).is_some_and(|pod| pod.ready),
+    });
+    let targets = targets.collect();
+    (urls, targets)
 }
 
 /// Resolves the backup to restore from, unless the quorum has already been created.

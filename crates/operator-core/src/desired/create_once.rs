@@ -58,9 +58,9 @@ impl Desired<'_> {
         let backup = self.cluster.restore_from();
         let backup = backup.map(|from| (RESTORED_FROM.to_owned(), json!(from).to_string()));
         let defaults = [
-            self.default_requests.then_some(DEFAULT_REQUESTS),
-            self.default_replication.then_some(DEFAULT_REPLICATION),
-            self.secure_defaults.then_some(SECURE_DEFAULTS),
+            self.defaults.requests.then_some(DEFAULT_REQUESTS),
+            self.defaults.replication.then_some(DEFAULT_REPLICATION),
+            self.defaults.security.then_some(SECURE_DEFAULTS),
         ];
         let defaults = defaults.into_iter().flatten();
         let defaults = defaults.map(|key| (key.to_owned(), "true".to_owned()));

@@ -39,6 +39,17 @@ impl Size {
     }
 }
 
+/// The defaults that only some quorums have, because they would disturb one that predates them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Defaults {
+    /// Whether containers get resource requests; see [`super::has_default_requests`].
+    pub requests: bool,
+    /// Whether topics get three replicas; see [`super::has_default_replication`].
+    pub replication: bool,
+    /// Whether clients need a token and TLS; see [`super::has_secure_defaults`].
+    pub security: bool,
+}
+
 /// Builder for the desired state of a quorum's owned resources.
 #[derive(Clone, Copy, Debug)]
 pub struct Desired<'a> {
@@ -49,9 +60,7 @@ pub struct Desired<'a> {
     pub(super) size: Size,
     /// Whether every node can forward requests to the controller.
     pub(super) all_forward: bool,
-    pub(super) default_requests: bool,
-    pub(super) default_replication: bool,
-    pub(super) secure_defaults: bool,
+    pub(super) defaults: Defaults,
     pub(super) protection: Protection,
 }
 
@@ -70,9 +79,7 @@ impl<'a> Desired<'a> {
             incarnation: FIRST_INCARNATION,
             size: Size::of_voters(cluster.spec.replicas),
             all_forward: false,
-            default_requests: false,
-            default_replication: false,
-            secure_defaults: false,
+            defaults: Defaults::default(),
             protection: Protection::default(),
         }
     }
@@ -102,31 +109,10 @@ impl<'a> Desired<'a> {
         }
     }
 
-    /// Sets whether containers get default requests; see [`super::has_default_requests`].
+    /// Sets the defaults that the quorum has.
     #[must_use]
-    pub fn with_default_requests(self, default_requests: bool) -> Self {
-        Self {
-            default_requests,
-            ..self
-        }
-    }
-
-    /// Sets whether topics get three replicas by default; see [`super::has_default_replication`].
-    #[must_use]
-    pub fn with_default_replication(self, default_replication: bool) -> Self {
-        Self {
-            default_replication,
-            ..self
-        }
-    }
-
-    /// Sets whether a token and TLS are required by default; see [`super::has_secure_defaults`].
-    #[must_use]
-    pub fn with_secure_defaults(self, secure_defaults: bool) -> Self {
-        Self {
-            secure_defaults,
-            ..self
-        }
+    pub fn with_defaults(self, defaults: Defaults) -> Self {
+        Self { defaults, ..self }
     }
 
     /// Sets the TLS and authentication settings for new pods.

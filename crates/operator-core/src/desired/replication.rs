@@ -51,6 +51,6 @@ impl Desired<'_> {
     /// Returns the default, if the quorum has it and `spec.config` does not replace it.
     pub(super) fn default_replication_factor(&self) -> Option<&'static str> {
         let is_given = self.cluster.spec.config.contains_key(FACTOR.path);
-        (self.default_replication && !is_given).then_some(DEFAULT_FACTOR)
+        (self.defaults.replication && !is_given).then_some(DEFAULT_FACTOR)
     }
 }

@@ -70,7 +70,7 @@ fn effective(
     given: Option<&ResourceRequirements>,
     defaults: Requests,
 ) -> Option<ResourceRequirements> {
-    if desired.default_requests {
+    if desired.defaults.requests {
         Some(with_defaults(given, defaults))
     } else {
         given.cloned()

@@ -2,21 +2,26 @@
 //! that was created without them, so the owner of such a quorum must choose.
 
 use dmq_api::rest::security::TlsMode;
-use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterSpec};
+use dmq_crd::{CertificateSource, DmqMetadataCluster, DmqMetadataClusterSpec, Port};
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::create_once::SECURE_DEFAULTS;
 use crate::observed::Security;
 
-/// Whether a quorum gets the defaults, which its identity records. If that is lost, only a quorum
-/// that already runs with tokens and TLS gets them.
-pub fn has_secure_defaults(identity: Option<&ConfigMap>, running: &Security) -> bool {
+/// Whether a quorum gets the defaults, which its identity records. One that starts out insecure never
+/// does. If the identity is lost, only a quorum that already runs with tokens and TLS gets them.
+pub fn has_secure_defaults(
+    spec: &DmqMetadataClusterSpec,
+    identity: Option<&ConfigMap>,
+    running: &Security,
+) -> bool {
     if let Some(identity) = identity {
         let data = identity.data.as_ref();
         return data.is_some_and(|data| data.contains_key(SECURE_DEFAULTS));
     }
     let mut all = running.template.iter().chain(running.pods.values());
-    all.all(|protection| protection.accounts && protection.clients != TlsMode::Disabled)
+    !spec.insecure
+        && all.all(|protection| protection.accounts && protection.clients != TlsMode::Disabled)
 }
 
 /// Fills in the omitted fields, unless the spec opts out.
@@ -35,12 +40,23 @@ pub fn undeclared_openings(cluster: &DmqMetadataCluster) -> Vec<String> {
         return Vec::new();
     }
     let has_plaintext_listener = spec.kafka.as_ref().is_some_and(|kafka| !kafka.has_tls());
+    let peers = spec.certificates(Port::Peers);
     let problems = [
         (
             spec.auth.is_none(),
             "any client can read and change this quorum's metadata, and requiring tokens would lock \
              out its clients. Set spec.insecure to true to keep it open, or secure it as \
              docs/guides/secure-kubernetes.md describes",
+        ),
+        (
+            spec.auth.as_ref().is_some_and(|auth| !auth.required),
+            "spec.auth.required: false requires spec.insecure: true, because any client can then \
+             read and change the metadata",
+        ),
+        (
+            peers.is_some_and(|tls| tls.mode == CertificateSource::Disabled),
+            "spec.tls.peers.mode Disabled requires spec.insecure: true, because anyone who reaches \
+             the peer port then has full control",
         ),
         (
             cluster.dmq_java().is_some(),

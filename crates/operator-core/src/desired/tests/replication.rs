@@ -5,7 +5,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 
-use super::super::{Desired, has_default_replication};
+use super::super::{Defaults, Desired, has_default_replication};
 use super::create_once::identity;
 use super::kafka::LISTENING;
 use super::{cluster, settings};
@@ -21,7 +21,10 @@ impl Owned {
     fn of(cluster: &DmqMetadataCluster, has_default: bool) -> Self {
         let settings = settings();
         let desired = Desired::new(cluster, &settings, "dmq").with_protection(LISTENING);
-        let desired = desired.with_default_replication(has_default);
+        let desired = desired.with_defaults(Defaults {
+            replication: has_default,
+            ..Defaults::default()
+        });
         Self {
             identity: desired.identity_config_map(&identity()),
             set: desired.stateful_set(3),

@@ -5,7 +5,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use serde_json::{Value, json};
 
-use super::super::{Desired, has_default_requests};
+use super::super::{Defaults, Desired, has_default_requests};
 use super::create_once::identity;
 use super::{CASES, cluster, settings};
 use crate::observed::Recovery;
@@ -13,7 +13,12 @@ use crate::observed::Recovery;
 fn stateful_set(cluster: &DmqMetadataCluster, has_defaults: bool) -> StatefulSet {
     let settings = settings();
     let desired = Desired::new(cluster, &settings, "dmq");
-    desired.with_default_requests(has_defaults).stateful_set(3)
+    desired
+        .with_defaults(Defaults {
+            requests: has_defaults,
+            ..Defaults::default()
+        })
+        .stateful_set(3)
 }
 
 fn pod_spec(set: &StatefulSet) -> PodSpec {
@@ -79,7 +84,10 @@ fn decision_outlives_the_stateful_set_and_a_recovery() {
         rebuilt_from: None,
     };
     for has_defaults in [false, true] {
-        let desired = Desired::new(&cluster, &settings, "dmq").with_default_requests(has_defaults);
+        let desired = Desired::new(&cluster, &settings, "dmq").with_defaults(Defaults {
+            requests: has_defaults,
+            ..Defaults::default()
+        });
         let edited = stateful_set(&cluster, !has_defaults);
         for record in [
             desired.identity_config_map(&identity()),

@@ -5,7 +5,9 @@ use dmq_crd::{CertificateSource, DmqMetadataCluster, Port};
 use dmq_settings::table::INSECURE;
 use k8s_openapi::api::core::v1::ConfigMap;
 
-use super::super::{Desired, apply_secure_defaults, has_secure_defaults, undeclared_openings};
+use super::super::{
+    Defaults, Desired, apply_secure_defaults, has_secure_defaults, undeclared_openings,
+};
 use super::create_once::identity;
 use super::{cluster, settings};
 use crate::observed::{Protection, Security};
@@ -32,7 +34,10 @@ fn new(spec: &str) -> DmqMetadataCluster {
 
 fn recorded(has_defaults: bool) -> ConfigMap {
     let (cluster, settings) = (with(""), settings());
-    let desired = Desired::new(&cluster, &settings, "dmq").with_secure_defaults(has_defaults);
+    let desired = Desired::new(&cluster, &settings, "dmq").with_defaults(Defaults {
+        security: has_defaults,
+        ..Defaults::default()
+    });
     desired.identity_config_map(&identity())
 }
 
@@ -45,7 +50,11 @@ fn running(template: Protection) -> Security {
 
 #[test]
 fn empty_spec_requires_a_token_and_tls() {
-    assert!(has_secure_defaults(None, &Security::default()));
+    assert!(has_secure_defaults(
+        &with("").spec,
+        None,
+        &Security::default()
+    ));
     let cluster = new("");
     assert!(cluster.spec.auth.as_ref().unwrap().required);
     let tls = cluster.spec.client_tls().unwrap();
@@ -69,7 +78,7 @@ fn identity_keeps_the_decision_while_no_pod_runs() {
     for has_defaults in [true, false] {
         let identity = recorded(has_defaults);
         for security in [Security::default(), running(CLOSED)] {
-            let found = has_secure_defaults(Some(&identity), &security);
+            let found = has_secure_defaults(&with("").spec, Some(&identity), &security);
             assert_eq!(found, has_defaults);
         }
     }
@@ -77,13 +86,17 @@ fn identity_keeps_the_decision_while_no_pod_runs() {
 
 #[test]
 fn lost_identity_neither_closes_nor_opens_a_running_quorum() {
-    assert!(has_secure_defaults(None, &running(CLOSED)));
+    assert!(has_secure_defaults(&with("").spec, None, &running(CLOSED)));
     let plaintext = Protection {
         clients: Disabled,
         ..CLOSED
     };
     for template in [Protection::default(), plaintext] {
-        assert!(!has_secure_defaults(None, &running(template)));
+        assert!(!has_secure_defaults(
+            &with("").spec,
+            None,
+            &running(template)
+        ));
     }
 }
 
@@ -93,14 +106,25 @@ fn older_open_quorum_stalls_until_its_owner_chooses() {
         panic!("expected one problem");
     };
     assert!(message.contains("spec.insecure") && message.contains("secure-kubernetes.md"));
-    for choice in ["insecure: true", "auth: {}", "auth: {required: false}"] {
+    for choice in ["insecure: true", "auth: {}"] {
         assert!(undeclared_openings(&with(choice)).is_empty(), "{choice}");
     }
 }
 
 #[test]
-fn java_brokers_and_a_plaintext_kafka_listener_need_the_opt_out() {
-    for spec in [JAVA, "kafka: {tls: {mode: Disabled}}"] {
+fn quorum_that_starts_out_insecure_does_not_get_the_defaults_later() {
+    let spec = with("insecure: true").spec;
+    assert!(!has_secure_defaults(&spec, None, &Security::default()));
+}
+
+#[test]
+fn every_open_port_needs_the_opt_out() {
+    for spec in [
+        JAVA,
+        "kafka: {tls: {mode: Disabled}}",
+        "auth: {required: false}",
+        "tls: {peers: {mode: Disabled}}",
+    ] {
         assert_eq!(undeclared_openings(&new(spec)).len(), 1, "{spec}");
         let declared = new(&format!("{spec}, insecure: true"));
         assert!(undeclared_openings(&declared).is_empty(), "{spec}");
