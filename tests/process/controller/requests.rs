@@ -115,7 +115,8 @@ impl Request {
         let target = format!("{base}{}?{}", self.path, pairs.join("&"));
         let mut request = http.request(self.method.clone(), target);
         for (name, value) in &self.headers {
-            request = request.header(name, value);
+            // The client accepts a value that is not ASCII only as bytes.
+            request = request.header(name, value.as_bytes());
         }
         if let Some(body) = self.body.clone() {
             request = request
