@@ -14,6 +14,9 @@ use dmq_harness::release::Release;
 use self::listing::{Kind, Listing};
 use self::sources::Sources;
 
+/// The deliberate breaks, each of which needs an upgrade step in the changelog.
+const ANNOUNCED: [&str; 1] = ["DmqMetadataClusterSpec.insecure"];
+
 #[test]
 #[ignore = "needs the Git history: cargo xtask test upgrade"]
 fn rust_api_is_compatible_with_the_latest_release() -> anyhow::Result<()> {
@@ -24,6 +27,11 @@ fn rust_api_is_compatible_with_the_latest_release() -> anyhow::Result<()> {
         let list = |root: &Path| list(&root.join(package).join("src"));
         let breaks = breaks(&list(released.path())?, &list(&checkout())?);
         found.extend(breaks.iter().map(|line| format!("{package}: {line}")));
+    }
+    let changelog = fs::read_to_string(checkout().join("CHANGELOG.md"))?;
+    for item in ANNOUNCED {
+        ensure!(changelog.contains(item), "the changelog omits `{item}`");
+        found.retain(|line| !line.contains(&format!("::{item}` was added")));
     }
     ensure!(
         found.is_empty(),
