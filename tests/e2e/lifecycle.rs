@@ -24,7 +24,7 @@ fn quorum_survives_full_lifecycle() -> anyhow::Result<()> {
     let operator = Operator::install()?;
     let namespace = Namespace::new("e2e-story")?;
     let (quorum, load) = start_and_fail_over(&namespace)?;
-    crate::stranger::is_denied(&quorum)?;
+    crate::anonymous::is_denied(&quorum)?;
     quorum.reapply(&format!("{SPEC}\n{STABLE_LEADER}"))?;
     new_image_is_rolled_out(&quorum, &load)?;
     config_rollout_survives_operator_crash(&operator, &quorum, &load)?;

@@ -5,6 +5,7 @@
     reason = "tests may panic and print"
 )]
 
+mod anonymous;
 mod backup;
 mod bad_input;
 mod demo;
@@ -27,7 +28,6 @@ mod replace;
 mod restore;
 mod scale;
 mod secure;
-mod stranger;
 mod tour;
 mod upgrade;
 mod volumes;

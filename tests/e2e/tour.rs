@@ -75,7 +75,7 @@ fn kubernetes_tour_commands_succeed() -> anyhow::Result<()> {
         "{}",
         output[3]
     );
-    crate::stranger::is_denied(&Quorum::named("default", "meta"))?;
+    crate::anonymous::is_denied(&Quorum::named("default", "meta"))?;
     let term = |table: &str| -> Option<i64> {
         table
             .lines()

@@ -18,7 +18,7 @@ const NEW_CERTIFICATE: &str =
 
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
-fn default_chart_serves_a_user_and_denies_a_stranger() -> anyhow::Result<()> {
+fn default_chart_serves_a_user_and_denies_anonymous_clients() -> anyhow::Result<()> {
     let _operator = Operator::install()?;
     let namespace = Namespace::new("e2e-closed")?;
     let ns = namespace.name();
@@ -34,7 +34,7 @@ fn default_chart_serves_a_user_and_denies_a_stranger() -> anyhow::Result<()> {
             (9091, "kafka-meta-replication-tls", "PLAIN"),
             (9092, "kafka-meta-broker-tls", "SCRAM-SHA-512"),
         ];
-        deny_stranger(&Quorum::named(ns, "kafka-meta"), &listeners)
+        deny_anonymous_client(&Quorum::named(ns, "kafka-meta"), &listeners)
     };
     run().inspect_err(|_| print_logs(ns))?;
     namespace.passed();
@@ -43,7 +43,7 @@ fn default_chart_serves_a_user_and_denies_a_stranger() -> anyhow::Result<()> {
 
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
-fn example_serves_a_user_and_denies_a_stranger() -> anyhow::Result<()> {
+fn example_serves_a_user_and_denies_anonymous_clients() -> anyhow::Result<()> {
     let _operator = Operator::install()?;
     let namespace = Namespace::new("e2e-closed-example")?;
     let ns = namespace.name();
@@ -58,7 +58,7 @@ fn example_serves_a_user_and_denies_a_stranger() -> anyhow::Result<()> {
         shell.out(&block(entities::GUIDE, "wait", ns)?)?;
         connect_as_shop(ns)?;
         let listeners = [(9092, "meta-broker-tls", "PLAIN")];
-        deny_stranger(&Quorum::named(ns, "meta"), &listeners)
+        deny_anonymous_client(&Quorum::named(ns, "meta"), &listeners)
     };
     run().inspect_err(|_| print_logs(ns))?;
     namespace.passed();
@@ -93,7 +93,7 @@ fn client_with_a_certificate_outlasts_a_renewal() -> anyhow::Result<()> {
         println!("all {} records are stored", kafka.run(&["load-finish"])?);
         let tool = format!("TopicCommand --bootstrap-server kafka.{ns}.svc:9092 --list");
         let without = impatient(&trust(&kafka.quorum, "kafka-meta-broker-tls")?);
-        let printed = in_stranger(|ours| fails(ours, &tool, &without))?;
+        let printed = with_anonymous_pod(|ours| fails(ours, &tool, &without))?;
         ensure!(printed.contains("SslAuthenticationException"), "{printed}");
         Ok(())
     };
@@ -147,21 +147,21 @@ fn renew(kafka: &Release) -> anyhow::Result<()> {
 
 /// Tries the quorum's ports, and the brokers' listeners. Each of those has a port, the Secret with
 /// its public CA, and a SASL mechanism.
-fn deny_stranger(quorum: &Quorum, listeners: &[(u16, &str, &str)]) -> anyhow::Result<()> {
-    in_stranger(|ours| try_listeners(ours, quorum, listeners))?;
-    crate::stranger::is_denied(quorum)
+fn deny_anonymous_client(quorum: &Quorum, listeners: &[(u16, &str, &str)]) -> anyhow::Result<()> {
+    with_anonymous_pod(|ours| try_listeners(ours, quorum, listeners))?;
+    crate::anonymous::is_denied(quorum)
 }
 
-/// Starts the pod `stranger` in a namespace of its own, and passes that to `work`.
-fn in_stranger<T>(work: impl FnOnce(&str) -> anyhow::Result<T>) -> anyhow::Result<T> {
-    let namespace = Namespace::new("e2e-kafka-stranger")?;
+/// Starts the pod `anonymous` in a namespace of its own, and passes that to `work`.
+fn with_anonymous_pod<T>(work: impl FnOnce(&str) -> anyhow::Result<T>) -> anyhow::Result<T> {
+    let namespace = Namespace::new("e2e-kafka-anonymous")?;
     let ours = namespace.name();
-    let container = json!({"name": "stranger", "image": IMAGE, "command": ["sleep", "86400"]});
+    let container = json!({"name": "anonymous", "image": IMAGE, "command": ["sleep", "86400"]});
     let spec = json!({"terminationGracePeriodSeconds": 1, "containers": [container]});
-    let metadata = json!({"name": "stranger"});
+    let metadata = json!({"name": "anonymous"});
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec});
     apply_all(ours, &[pod])?;
-    wait_ready(ours, "stranger")?;
+    wait_ready(ours, "anonymous")?;
     let result = work(ours)?;
     namespace.passed();
     Ok(result)
@@ -218,16 +218,16 @@ fn impatient(properties: &str) -> String {
     format!("{properties}request.timeout.ms=5000\ndefault.api.timeout.ms=5000\n")
 }
 
-/// Runs one of Kafka's tools in the stranger's pod, and returns its output if it fails with an
+/// Runs one of Kafka's tools in the anonymous pod, and returns its output if it fails with an
 /// exception, as opposed to a usage error.
 fn fails(ns: &str, tool: &str, properties: &str) -> anyhow::Result<String> {
     let (class, arguments) = tool.split_once(' ').context("no arguments")?;
     let script = format!(
-        "cat > /tmp/stranger.properties <<'END'\n{properties}END\n\
+        "cat > /tmp/anonymous.properties <<'END'\n{properties}END\n\
          java -Xmx128m -XX:TieredStopAtLevel=1 -cp '/opt/kafka/libs/*' org.apache.kafka.tools.{class} \
-         --command-config /tmp/stranger.properties {arguments} 2>&1 || echo DENIED"
+         --command-config /tmp/anonymous.properties {arguments} 2>&1 || echo DENIED"
     );
-    let printed = kubectl(&["exec", "stranger", "-n", ns, "--", "sh", "-c", &script])?;
+    let printed = kubectl(&["exec", "anonymous", "-n", ns, "--", "sh", "-c", &script])?;
     ensure!(
         printed.trim_end().ends_with("DENIED") && printed.contains("Exception"),
         "{tool}: {printed}"

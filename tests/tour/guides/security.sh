@@ -106,7 +106,7 @@ expect_closed_rest_port() {
   for path in topics brokers quorum quorum/snapshots/latest; do
     expect "reading $path" 401 "$(status_of "https://$api/$path")"
   done
-  expect "creating a topic" 401 "$(status_of "https://$api/topics" -d '{"topicName":"stranger"}')"
+  expect "creating a topic" 401 "$(status_of "https://$api/topics" -d '{"topicName":"anonymous"}')"
   expect "deleting a topic" 401 "$(status_of "https://$api/topics/orders" -X DELETE)"
   expect "plaintext" TLS_REQUIRED "$(curl -s "http://$api/topics" | grep -om 1 TLS_REQUIRED | head -1)"
 }

@@ -10,9 +10,9 @@ const POSTGRES_IMAGE: &str = "docker.io/library/postgres:15";
 /// A command that must fail, and text that its output must have.
 type Attempt = (String, &'static str);
 
-/// Checks that the stranger can neither read nor write, although it has the public CA certificate.
+/// Checks that the client can neither read nor write, although it has the public CA certificate.
 pub(crate) fn is_denied(quorum: &Quorum) -> anyhow::Result<()> {
-    let namespace = Namespace::new("e2e-stranger")?;
+    let namespace = Namespace::new("e2e-anonymous")?;
     let (ours, theirs) = (namespace.name(), quorum.namespace());
     let name = quorum.name();
     let ca = get(&["secret", &format!("{name}-client-ca"), "-n", theirs])?["data"].take();
@@ -21,7 +21,7 @@ pub(crate) fn is_denied(quorum: &Quorum) -> anyhow::Result<()> {
     let attempts = attempts(name, theirs);
     let containers = attempts.iter().enumerate().map(container);
     let pod = json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "stranger"},
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "anonymous"},
         "spec": {
             "restartPolicy": "Never",
             "containers": containers.collect::<Vec<_>>(),
@@ -30,13 +30,13 @@ pub(crate) fn is_denied(quorum: &Quorum) -> anyhow::Result<()> {
     });
     apply(ours, &pod.to_string())?;
     let ended = until("all attempts have ended", || {
-        let mut pod = get(&["pod", "stranger", "-n", ours])?;
+        let mut pod = get(&["pod", "anonymous", "-n", ours])?;
         Ok((pod["status"]["phase"] == "Failed").then(|| pod["status"].take()))
     })?;
     for status in ended["containerStatuses"].as_array().context("no status")? {
         let name = status["name"].as_str().context("no name")?;
         let (command, expected) = &attempts[name.parse::<usize>()?];
-        let output = kubectl(&["logs", "stranger", "-c", name, "-n", ours])?;
+        let output = kubectl(&["logs", "anonymous", "-c", name, "-n", ours])?;
         println!("$ {command}\n{output}");
         let has_failed = status["state"]["terminated"]["exitCode"] != 0;
         ensure!(
@@ -44,7 +44,7 @@ pub(crate) fn is_denied(quorum: &Quorum) -> anyhow::Result<()> {
             "{command}: {output}"
         );
     }
-    // The NetworkPolicy keeps the stranger from the peer port, but not every cluster enforces it.
+    // The NetworkPolicy keeps the client from the peer port, but not every cluster enforces it.
     let loaded = &quorum.read_pod(&format!("{name}-0"), "/quorum")?["security"];
     assert_eq!(loaded["peers"]["mode"], "required");
     namespace.passed();
