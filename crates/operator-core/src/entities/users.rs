@@ -179,7 +179,7 @@ pub fn enforcement(
         }
         Ok(brokers) if !brokers.unknown.is_empty() => format!(
             "the controller cannot ask these: {}. It needs a connection to them; see `kubectl dmq \
-             check`",
+             status`",
             list(&brokers.unknown)
         ),
         Ok(brokers) if brokers.enabled.is_empty() => "none is online".to_owned(),
