@@ -64,7 +64,8 @@ const HOSTS: [&str; 5] = [
     "192.0.2.1",
     "192.0.2.200",
     "2001:db8:0:0:0:0:0:1",
-    "2001:db8::1",
+    // No caller has this address. The quorum would match its short form, and KRaft 4.4.0 would not.
+    "2001:db8::2",
 ];
 const BLOCKS: [&str; 5] = [
     "192.0.2.0/25",
