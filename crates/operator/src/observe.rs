@@ -208,7 +208,7 @@ fn partial_observation(
     let settings = desired::kept_settings(identity, settings);
     let mut invalid = desired::invalid(&cluster, &settings);
     invalid.extend(desired::restore_conflict(identity, &cluster));
-    invalid.extend(desired::undeclared_openings(&cluster));
+    invalid.extend(desired::undeclared_openings(&cluster, &security));
     let all_pods = first.pods.iter().chain(&first.tasks);
     let observed = Observed {
         invalid,

@@ -2,7 +2,7 @@
 //! that was created without them, so the owner of such a quorum must choose.
 
 use dmq_api::rest::security::TlsMode;
-use dmq_crd::{CertificateSource, DmqMetadataCluster, DmqMetadataClusterSpec, Port};
+use dmq_crd::{CertificateSource, DmqMetadataCluster, DmqMetadataClusterSpec, Port, TlsPort};
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::create_once::SECURE_DEFAULTS;
@@ -34,13 +34,17 @@ pub fn apply_secure_defaults(spec: &mut DmqMetadataClusterSpec) {
 }
 
 /// Returns why a spec, with its defaults applied, opens or cannot secure a port without saying so.
-pub fn undeclared_openings(cluster: &DmqMetadataCluster) -> Vec<String> {
+pub fn undeclared_openings(cluster: &DmqMetadataCluster, running: &Security) -> Vec<String> {
     let spec = &cluster.spec;
     if spec.insecure {
         return Vec::new();
     }
     let has_plaintext_listener = spec.kafka.as_ref().is_some_and(|kafka| !kafka.has_tls());
-    let peers = spec.certificates(Port::Peers);
+    let has_plaintext_peers = match spec.certificates(Port::Peers) {
+        Some(tls) => tls.mode == CertificateSource::Disabled,
+        // Without the field, a running quorum stays as it is.
+        None => running.template.is_some() && !running.has_tls(TlsPort::Peers),
+    };
     let problems = [
         (
             spec.auth.is_none(),
@@ -54,9 +58,9 @@ pub fn undeclared_openings(cluster: &DmqMetadataCluster) -> Vec<String> {
              read and change the metadata",
         ),
         (
-            peers.is_some_and(|tls| tls.mode == CertificateSource::Disabled),
-            "spec.tls.peers.mode Disabled requires spec.insecure: true, because anyone who reaches \
-             the peer port then has full control",
+            has_plaintext_peers,
+            "without TLS between the nodes, anyone who reaches the peer port has full control. Set \
+             spec.tls.peers.mode to SelfManaged, or spec.insecure to true",
         ),
         (
             cluster.dmq_java().is_some(),

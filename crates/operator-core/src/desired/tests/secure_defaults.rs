@@ -48,6 +48,11 @@ fn running(template: Protection) -> Security {
     }
 }
 
+/// Returns the problems of a quorum that has no pods yet.
+fn openings(cluster: &DmqMetadataCluster) -> Vec<String> {
+    undeclared_openings(cluster, &Security::default())
+}
+
 #[test]
 fn empty_spec_requires_a_token_and_tls() {
     assert!(has_secure_defaults(
@@ -60,7 +65,7 @@ fn empty_spec_requires_a_token_and_tls() {
     let tls = cluster.spec.client_tls().unwrap();
     assert_eq!(tls.certificates.mode, CertificateSource::SelfManaged);
     assert!(!tls.allow_plaintext);
-    assert!(undeclared_openings(&cluster).is_empty());
+    assert!(openings(&cluster).is_empty());
 }
 
 #[test]
@@ -102,12 +107,12 @@ fn lost_identity_neither_closes_nor_opens_a_running_quorum() {
 
 #[test]
 fn older_open_quorum_stalls_until_its_owner_chooses() {
-    let [message] = &undeclared_openings(&with(""))[..] else {
+    let [message] = &openings(&with(""))[..] else {
         panic!("expected one problem");
     };
     assert!(message.contains("spec.insecure") && message.contains("secure-kubernetes.md"));
     for choice in ["insecure: true", "auth: {}"] {
-        assert!(undeclared_openings(&with(choice)).is_empty(), "{choice}");
+        assert!(openings(&with(choice)).is_empty(), "{choice}");
     }
 }
 
@@ -125,9 +130,23 @@ fn every_open_port_needs_the_opt_out() {
         "auth: {required: false}",
         "tls: {peers: {mode: Disabled}}",
     ] {
-        assert_eq!(undeclared_openings(&new(spec)).len(), 1, "{spec}");
+        assert_eq!(openings(&new(spec)).len(), 1, "{spec}");
         let declared = new(&format!("{spec}, insecure: true"));
-        assert!(undeclared_openings(&declared).is_empty(), "{spec}");
+        assert!(openings(&declared).is_empty(), "{spec}");
+    }
+}
+
+#[test]
+fn running_plaintext_peers_need_the_opt_out_without_the_field() {
+    let plaintext = running(Protection {
+        peers: Disabled,
+        ..CLOSED
+    });
+    assert_eq!(undeclared_openings(&new(""), &plaintext).len(), 1);
+    assert!(undeclared_openings(&new(""), &running(CLOSED)).is_empty());
+    for choice in ["insecure: true", "tls: {peers: {mode: SelfManaged}}"] {
+        let problems = undeclared_openings(&new(choice), &plaintext);
+        assert!(problems.is_empty(), "{choice}");
     }
 }
 
