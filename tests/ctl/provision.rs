@@ -376,6 +376,22 @@ fn adoption_replaces_nothing_that_is_in_use() -> anyhow::Result<()> {
             "prod/kafka-ca.pem",
         ),
         ("sed -i /^auth.file/d quorum.yaml", "", "lacks `auth.file`"),
+        (
+            "sed -i /^auth.file/d quorum.yaml
+             echo 'nodes: {1: meta-1, 2: meta-2, 3: meta-3}' > cluster.yaml",
+            "",
+            "lacks `auth.file`",
+        ),
+        (
+            "echo 'brokers: {0: kafka-0}' > cluster.yaml",
+            "",
+            "would set `kafka.brokers.listener`",
+        ),
+        (
+            "sed -i '/ raft:/d; /log-dir/d' quorum.yaml",
+            "",
+            "would not find their data",
+        ),
         ("cp controller-1.pem kafka.pem", "", "does not list meta-2"),
         (
             "issue client-ca rest-2 'DNS:*.meta.test'",
@@ -387,6 +403,31 @@ fn adoption_replaces_nothing_that_is_in_use() -> anyhow::Result<()> {
         is_rejected(&shell, flags, reason)?;
     }
     Ok(())
+}
+
+#[test]
+#[ignore = "needs dmqctl and openssl: cargo xtask test ctl"]
+fn rotation_keeps_the_old_ca_until_own_certificates_are_replaced() -> anyhow::Result<()> {
+    let shell = secured_by_hand()?;
+    edit_copy(
+        &shell,
+        "echo kafka.brokers.listener: >> quorum.yaml
+         echo log.dirs=/data > broker.properties
+         mkdir -p nodes/meta-1; cp controller-1.pem nodes/meta-1/kafka.pem",
+    )?;
+    changed(&shell, "--brokers 3=kafka-3")?;
+    shell.out("cd prod; mv {,old-}kafka-ca.pem; mv {,old-}kafka-ca.key")?;
+    changed(&shell, "")?;
+    changed(&shell, "--renew")?;
+    shell.out("rm prod/old-kafka-ca.*")?;
+    is_rejected(&shell, "", "stop trusting the CA of nodes/meta-1/kafka.pem")?;
+
+    shell.out(&format!(
+        "{}\ncd prod; issue kafka-ca controller-1 DNS:meta-1
+         cp controller-1.pem nodes/meta-1/kafka.pem",
+        include_str!("../certificates.sh")
+    ))?;
+    changed(&shell, "").map(drop)
 }
 
 #[test]

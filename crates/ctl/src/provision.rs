@@ -16,7 +16,7 @@ mod workspace;
 
 use std::path::PathBuf;
 
-use dmq_settings::table::{SERVER_PORT, TLS_SERVER_MODE};
+use dmq_settings::table::{KAFKA_PORT, SERVER_PORT, TLS_SERVER_MODE};
 use jiff::Timestamp;
 use serde_json::json;
 
@@ -56,11 +56,15 @@ impl Command {
         let mut workspace = Workspace::open(&self.dir)?;
         let own = Settings::read(&mut workspace)?;
         let mut earlier = Inventory::read(&workspace)?;
-        if earlier.nodes.is_empty() {
+        // The user may have edited the inventory, so only the generated files show what is new.
+        let [had_nodes, had_brokers] =
+            ["nodes/", "brokers/"].map(|dir| workspace.had_generated(|file| file.starts_with(dir)));
+        if !had_nodes {
             adoption::nodes(&mut workspace, &own, &mut earlier)?;
         }
-        let mut inventory = earlier.changed_by(&self, &own)?;
-        if inventory.adopted_brokers && earlier.brokers.is_empty() {
+        let has_own_brokers = !had_brokers && !earlier.nodes.is_empty() && own.has(KAFKA_PORT);
+        let mut inventory = earlier.changed_by(&self, has_own_brokers)?;
+        if inventory.adopted_brokers && !had_brokers {
             adoption::brokers(&workspace, &own, &mut inventory)?;
         }
         adoption::check_credentials(&workspace, &own, &inventory)?;

@@ -47,9 +47,13 @@ pub(super) fn nodes(
     own: &Settings,
     inventory: &mut Inventory,
 ) -> anyhow::Result<()> {
+    let mut hosts = Hosts::new();
     for node in own.nodes()? {
-        inventory.nodes.insert(node.id, node.host);
+        hosts.insert(node.id, node.host);
         inventory.ports.peer = node.port;
+    }
+    if inventory.nodes.is_empty() {
+        inventory.nodes.clone_from(&hosts);
     }
     if inventory.cluster_id.is_empty() && own.has(key::CLUSTER_ID) {
         inventory.cluster_id = own.text(key::CLUSTER_ID);
@@ -60,24 +64,30 @@ pub(super) fn nodes(
             *port = own.port(setting)?;
         }
     }
-    let hosts = inventory.nodes.clone();
+    if hosts.is_empty() {
+        return Ok(());
+    }
     aliases(
         workspace,
         inventory,
         &hosts,
         &["rest-ID.pem", "controller-ID.pem"],
     )?;
-
-    let added = unmentioned(
-        own,
-        &[key::TLS_PEERS_MODE, key::TLS_SERVER_MODE, key::AUTH_FILE],
+    // An installation by hand has an admin token. An import has none, and no running nodes.
+    let is_running = own.has(key::ADMIN_TOKEN_FILE);
+    ensure!(
+        !is_running || own.has(key::LOG_DIR),
+        "quorum.yaml lacks `{}`, and with the generated one the nodes would not find their data; \
+         set it to the directory that they use",
+        key::LOG_DIR.path
     );
-    if let Some(keys) = added.filter(|_| !hosts.is_empty()) {
+
+    let added = [key::TLS_PEERS_MODE, key::TLS_SERVER_MODE, key::AUTH_FILE];
+    if let Some(keys) = unmentioned(own, &added) {
         let problem =
             format!("the generated files require TLS and accounts, but quorum.yaml lacks {keys}");
-        // An installation by hand has an admin token. An import has none, and no running nodes.
         ensure!(
-            !own.has(key::ADMIN_TOKEN_FILE),
+            !is_running,
             "{problem}, so they would lock out the running nodes or their clients; see \"Keep a \
              quorum open\" in {GUIDE}"
         );
@@ -105,9 +115,9 @@ pub(super) fn brokers(
     }
     if let Some(keys) = unmentioned(own, &keys) {
         bail!(
-            "the quorum already serves Kafka, and --brokers would set {keys} on the nodes, which \
-             can lock out its brokers; to leave a key unset, put it in quorum.yaml without a \
-             value, and see \"Add a broker\" in docs/guides/kafka-brokers.md"
+            "the quorum already serves Kafka, and listing a broker would set {keys} on the nodes, \
+             which can lock out its brokers; to leave a key unset, put it in quorum.yaml without \
+             a value, and see \"Add a broker\" in docs/guides/kafka-brokers.md"
         );
     }
     let hosts = inventory.brokers.clone();

@@ -40,6 +40,8 @@ pub(super) struct Authority {
     /// The user may keep the key elsewhere while nothing has to be issued.
     key: Option<String>,
     trusted: String,
+    /// What the hosts trusted before this run.
+    trusted_before: String,
     issuance: Issuance,
     /// When the first of the CA and its certificates expires.
     pub(super) first_expiry: Timestamp,
@@ -55,8 +57,8 @@ impl Authority {
     ) -> anyhow::Result<Self> {
         let (certificate_file, key_file) = (format!("{name}.pem"), format!("{name}.key"));
         let old = read_pem(workspace, &format!("old-{certificate_file}"))?;
+        let copy = format!("admin/{certificate_file}");
         if old.is_some() {
-            let copy = format!("admin/{certificate_file}");
             ensure!(
                 workspace.had_generated(|file| file == copy),
                 "old-{certificate_file} is from a rotation by hand, and the hosts would trust that \
@@ -70,7 +72,10 @@ impl Authority {
         let key = read_pem(workspace, &key_file)?;
         let (certificate, key) = match read_pem(workspace, &certificate_file)? {
             Some(certificate) => (certificate, key),
-            None if key.is_some() => bail!("{key_file} exists, but {certificate_file} is missing"),
+            None if key.is_some() => bail!(
+                "{key_file} exists, but {certificate_file} is missing; restore it, or delete the \
+                 key if no host has been deployed with it"
+            ),
             None => {
                 ensure!(
                     old.is_none() || !issuance.renews,
@@ -103,6 +108,7 @@ impl Authority {
             certificate,
             key,
             trusted,
+            trusted_before: read_pem(workspace, &copy)?.unwrap_or_default(),
             issuance,
             first_expiry: own.not_after,
         };
@@ -157,14 +163,27 @@ impl Authority {
             }
         }
         let leaf = read(workspace)?;
-        let signers = describe_all(&self.trusted).context(self.name)?;
         ensure!(
-            signers.iter().any(|signer| signer.subject == leaf.issuer),
+            leaf.has_issuer_in(&self.trusted).context(self.name)?,
             "{certificate_file} was not issued by {0}.pem or old-{0}.pem; keep the CA that issued it \
              as old-{0}.pem until you have deployed certificates from --renew",
             self.name
         );
         self.first_expiry = self.first_expiry.min(leaf.not_after);
+        Ok(())
+    }
+
+    /// Fails if the hosts would stop trusting a certificate that the user has issued.
+    pub(super) fn check_own(&self, workspace: &Workspace, file: &str) -> anyhow::Result<()> {
+        let Some(leaf) = read_pem(workspace, file)?.and_then(|pem| describe(&pem).ok()) else {
+            return Ok(());
+        };
+        ensure!(
+            leaf.has_issuer_in(&self.trusted)? || !leaf.has_issuer_in(&self.trusted_before)?,
+            "the hosts would stop trusting the CA of {file}, which --renew does not replace; keep \
+             that CA until you have followed \"Renew your own certificates\" in \
+             docs/guides/secure-kafka.md"
+        );
         Ok(())
     }
 
@@ -216,6 +235,13 @@ struct Description {
     names: BTreeSet<String>,
     is_ca: bool,
     not_after: Timestamp,
+}
+
+impl Description {
+    fn has_issuer_in(&self, authorities: &str) -> anyhow::Result<bool> {
+        let signers = describe_all(authorities)?;
+        Ok(signers.iter().any(|signer| signer.subject == self.issuer))
+    }
 }
 
 /// Describes the first certificate in a PEM file.

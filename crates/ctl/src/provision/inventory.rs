@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use dmq_api::files::yaml;
 use dmq_import::ClusterId;
-use dmq_settings::table::{ID_MAX, KAFKA_PORT};
+use dmq_settings::table::ID_MAX;
 use serde::{Deserialize, Serialize};
 
 use super::Command;
 use super::host::{Host, Member, Removal};
-use super::settings::Settings;
 use super::workspace::Workspace;
 use crate::contexts::edit;
 
@@ -89,8 +88,13 @@ impl Inventory {
         Ok(parsed.unwrap_or_default())
     }
 
-    /// Applies the command's flags, and validates the result.
-    pub(super) fn changed_by(&self, command: &Command, own: &Settings) -> anyhow::Result<Self> {
+    /// Applies the command's flags, and validates the result. `has_own_brokers` means that the
+    /// cluster serves brokers that the user has set up in another way.
+    pub(super) fn changed_by(
+        &self,
+        command: &Command,
+        has_own_brokers: bool,
+    ) -> anyhow::Result<Self> {
         let mut next = self.clone();
         if let Some(id) = &command.cluster_id {
             ensure!(
@@ -103,9 +107,8 @@ impl Inventory {
         for removal in &command.remove {
             next.remove(removal)?;
         }
-        let serves_kafka = !self.nodes.is_empty() && own.has(KAFKA_PORT);
-        next.adopted_brokers |=
-            serves_kafka && self.brokers.is_empty() && !command.brokers.is_empty();
+        let lists_brokers = !self.brokers.is_empty() || !command.brokers.is_empty();
+        next.adopted_brokers |= has_own_brokers && lists_brokers;
         for Member { id, host } in &command.brokers {
             ensure!(
                 !next.adopted_brokers || id.is_some(),

@@ -54,6 +54,11 @@ pub(super) fn certificates(
             // The brokers' ACLs may name the subject of the user's certificate.
             Some(kafka) if own.has(TLS_KAFKA_CERTIFICATE_FILE) => {
                 kafka.trust_in(workspace, &dir)?;
+                if let Some(name) = own.file(TLS_KAFKA_CERTIFICATE_FILE) {
+                    let is_shared = workspace.read(name)?.is_some();
+                    let on_host = format!("{dir}/{name}");
+                    kafka.check_own(workspace, if is_shared { name } else { &on_host })?;
+                }
             }
             // With one subject for all nodes, the brokers need no change when a node is added.
             Some(kafka) => certify(kafka, "kafka", "controller", &hosts)?,
