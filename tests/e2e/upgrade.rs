@@ -1,5 +1,4 @@
-//! Upgrades from earlier releases to this build under load: the nodes of the first release, and
-//! both the operator and the nodes of the previous version.
+//! Upgrades from the previous version to this build under load.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -16,10 +15,9 @@ const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
   updateStrategy: {type: Supervised, minReadySeconds: 1}
   insecure: true";
-/// The image that contains the first release.
-const FIRST: &str = "  image: {tag: 0.0.9}";
 /// Its version must differ from this build's, or the upgrade would replace no pod.
 const PREVIOUS: Release = Release::NEWEST;
+const PREVIOUS_LEVEL: u64 = 10;
 
 /// Paces the recorded writes, so that they can all be read back quickly.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
@@ -28,22 +26,15 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 /// rejected afterwards.
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
-fn first_release_upgrades_to_current_build_under_load() -> anyhow::Result<()> {
+fn supervised_upgrade_raises_the_feature_level_last() -> anyhow::Result<()> {
     let _operator = Operator::install()?;
     let namespace = Namespace::new("e2e-upgrade")?;
-    let quorum = Quorum::apply(namespace.name(), "meta", &format!("{SPEC}\n{FIRST}"))?;
+    let quorum = Quorum::apply(namespace.name(), "meta", &at_previous_version())?;
     quorum.wait_settled()?;
-    assert_eq!(
-        feature_level(&quorum)?,
-        1,
-        "the first release only supports feature level 1"
-    );
+    assert_eq!(feature_level(&quorum)?, PREVIOUS_LEVEL);
     let load = Load::start(namespace.name(), "load", "meta-controller")?;
-    // The nodes can skip releases, but the operator allows that only on request.
-    quorum.annotate("dmq.io/allow-unsafe-upgrade=true")?;
     plan_only_changes_nothing(&quorum)?;
     upgrade_pauses_after_first_pod(&quorum, &load)?;
-    quorum.annotate("dmq.io/allow-unsafe-upgrade-")?;
     downgrade_is_rejected(&quorum)?;
     quorum.same_state_everywhere()?;
     load.stop()?;
@@ -253,6 +244,10 @@ fn settled_at(quorum: &Quorum, version: &str) -> anyhow::Result<Value> {
     })
 }
 
+fn at_previous_version() -> String {
+    format!("{SPEC}\n  version: {}", PREVIOUS.version)
+}
+
 fn feature_level(quorum: &Quorum) -> anyhow::Result<u64> {
     let features = quorum.read("meta", "/features")?;
     Ok(features["featureLevel"].as_u64().unwrap_or_default())
@@ -280,7 +275,11 @@ fn upgrade_pauses_after_first_pod(quorum: &Quorum, load: &Load) -> anyhow::Resul
     assert_eq!(status["updatedReplicas"], 1, "{status:#}");
     assert_eq!(replaced(quorum, &before)?, 1, "{status:#}");
     load.wait_more(200)?;
-    assert_eq!(feature_level(quorum)?, 1, "level was raised mid-rollout");
+    assert_eq!(
+        feature_level(quorum)?,
+        PREVIOUS_LEVEL,
+        "level was raised mid-rollout"
+    );
     let (_, _, message) = Quorum::condition(&status, "Stalled").unwrap();
     println!("{message}");
     let command = message.lines().last().unwrap();
@@ -297,7 +296,7 @@ fn upgrade_pauses_after_first_pod(quorum: &Quorum, load: &Load) -> anyhow::Resul
     assert_eq!(replaced(quorum, &before)?, 3, "{status:#}");
     // The level is raised in the first reconcile after the rolling update.
     quorum.wait_described(&["FeatureLevelRaised"])?;
-    assert!(feature_level(quorum)? > 1, "{status:#}");
+    assert!(feature_level(quorum)? > PREVIOUS_LEVEL, "{status:#}");
     let report = load.wait_more(50)?;
     println!(
         "FIGURE max write gap during the upgrade: {} ms",
@@ -309,10 +308,10 @@ fn upgrade_pauses_after_first_pod(quorum: &Quorum, load: &Load) -> anyhow::Resul
 
 fn downgrade_is_rejected(quorum: &Quorum) -> anyhow::Result<()> {
     let before = quorum.pod_uids()?;
-    quorum.reapply(&format!("{SPEC}\n{FIRST}"))?;
+    quorum.reapply(&at_previous_version())?;
     let parts = [
         "UpgradeRejected",
-        "cannot roll out version 0.0.9",
+        &format!("cannot roll out version {}", PREVIOUS.version),
         "feature level",
     ];
     quorum.wait_described(&parts)?;

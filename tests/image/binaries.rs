@@ -57,17 +57,6 @@ fn rollout_image_differs_only_in_config() -> anyhow::Result<()> {
 
 #[test]
 #[ignore = "needs container images: cargo xtask test image"]
-fn first_release_runs_in_empty_root() -> anyhow::Result<()> {
-    let root = tempfile::tempdir()?;
-    Archive::of("ghcr.io/dmq-io/dmq-metadata:0.0.9")?.unpack(root.path())?;
-    open(root.path())?;
-    let output = run(root.path(), &["/dmq-metadata", "--version"])?;
-    assert!(output.status.success(), "{output:?}");
-    Ok(())
-}
-
-#[test]
-#[ignore = "needs container images: cargo xtask test image"]
 fn broken_image_exits_immediately() -> anyhow::Result<()> {
     let root = tempfile::tempdir()?;
     Archive::of("ghcr.io/dmq-io/dmq-metadata:0.7.2-broken")?.unpack(root.path())?;

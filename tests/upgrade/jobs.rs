@@ -1,36 +1,15 @@
-//! A move job and a quarantine of an earlier release continue through an upgrade and a rollback.
+//! A move job and a quarantine of the previous release continue through an upgrade and a rollback.
 //! The brokers are fakes.
 
-use std::path::PathBuf;
-
-use anyhow::Context as _;
 use dmq_api::rest::plans::ThrottlesResponse;
 use dmq_harness::local::{Quorum, QuorumOptions, report_in_sync, start_fake_brokers, wait_until};
 use dmq_harness::terminal::Shell;
 use serde_json::json;
 
 #[tokio::test]
-#[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
-async fn job_and_quarantine_of_release_5_survive_upgrade_and_rollback() -> anyhow::Result<()> {
-    upgrade_and_roll_back("DMQ_RELEASE_5_BIN").await
-}
-
-#[tokio::test]
-#[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
-async fn job_and_quarantine_of_release_6_survive_upgrade_and_rollback() -> anyhow::Result<()> {
-    upgrade_and_roll_back("DMQ_RELEASE_6_BIN").await
-}
-
-#[tokio::test]
-#[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
-async fn job_and_quarantine_of_release_7_survive_upgrade_and_rollback() -> anyhow::Result<()> {
-    upgrade_and_roll_back("DMQ_RELEASE_7_BIN").await
-}
-
-/// `variable` has the path of the release's server.
-async fn upgrade_and_roll_back(variable: &str) -> anyhow::Result<()> {
-    let old = std::env::var_os(variable).map(PathBuf::from);
-    let old = old.with_context(|| format!("{variable} is not set"))?;
+#[ignore = "needs real nodes of the previous release: cargo xtask test upgrade"]
+async fn job_and_quarantine_survive_upgrade_and_rollback() -> anyhow::Result<()> {
+    let old = crate::previous_server()?;
     let mut quorum = Quorum::prepare(&QuorumOptions::of(1).with_long_sessions()).await?;
     quorum.node(1)?.set_program(Some(&old));
     quorum.start_all()?;

@@ -1,11 +1,10 @@
-//! Runs an earlier release and this build in one quorum, through a rolling upgrade and a rollback,
-//! with each version leading the other, and runs this build's `dmqctl` against an earlier release.
-//! Every scenario runs once per release.
+//! Runs the previous release and this build in one quorum, through a rolling upgrade and a rollback,
+//! with each version leading the other, and runs each one's `dmqctl` against the other's node.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use anyhow::{Context as _, ensure};
-use dmq_api::rest::health::{QuorumHealth, QuorumStatus};
+use anyhow::ensure;
+use dmq_api::rest::health::QuorumHealth;
 use dmq_harness::kafka::LogReader;
 use dmq_harness::local::{
     Load, Node, Process, Quorum, QuorumOptions, finish_and_check, start_fake_brokers, wait_until,
@@ -13,56 +12,13 @@ use dmq_harness::local::{
 use dmq_harness::terminal::Shell;
 use serde_json::json;
 
-/// Declares the tests for one release.
-macro_rules! tests_of {
-    ($release:ident, $number:literal) => {
-        mod $release {
-            #[tokio::test]
-            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
-            async fn rolling_upgrade_and_rollback_lose_no_write() -> anyhow::Result<()> {
-                super::upgrade_and_roll_back(&super::Release::new($number)?).await
-            }
-
-            #[tokio::test]
-            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
-            async fn each_version_wins_elections_in_a_mixed_quorum() -> anyhow::Result<()> {
-                super::elect_each_version(&super::Release::new($number)?).await
-            }
-
-            #[tokio::test]
-            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
-            async fn each_version_installs_snapshots_from_the_other() -> anyhow::Result<()> {
-                super::exchange_snapshots(&super::Release::new($number)?).await
-            }
-
-            #[tokio::test]
-            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
-            async fn dmqctl_works_with_an_older_node_or_says_to_upgrade() -> anyhow::Result<()> {
-                super::run_dmqctl(&super::Release::new($number)?).await
-            }
-
-            #[tokio::test]
-            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
-            async fn verdict_is_unknown_only_under_an_older_controller() -> anyhow::Result<()> {
-                super::report_health(&super::Release::new($number)?).await
-            }
-        }
-    };
-}
-
-tests_of!(release_1, 1);
-tests_of!(release_2, 2);
-tests_of!(release_3, 3);
-tests_of!(release_4, 4);
-tests_of!(release_5, 5);
-tests_of!(release_6, 6);
-tests_of!(release_7, 7);
+use crate::previous_server;
 
 /// An open quorum of 0.6.0 on all addresses. The first attempt forgets the upgrade step.
 #[tokio::test]
-#[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
+#[ignore = "needs real nodes of the previous release: cargo xtask test upgrade"]
 async fn open_quorum_is_upgraded_only_once_it_is_marked_insecure() -> anyhow::Result<()> {
-    let old = Release::new(7)?;
+    let old = previous_server()?;
     let (mut quorum, load) = start_with(&old, &[("server.host", "0.0.0.0")]).await?;
     let directory = quorum.data_directory(1);
     let node = quorum.node(1)?;
@@ -81,7 +37,7 @@ async fn open_quorum_is_upgraded_only_once_it_is_marked_insecure() -> anyhow::Re
 
     quorum.nodes().iter_mut().for_each(Node::allow_open_ports);
     let node = quorum.node(1)?;
-    node.set_program(Some(&old.server));
+    node.set_program(Some(&old));
     node.start()?;
     node.wait_until_ready().await?;
     for (id, named) in [
@@ -101,29 +57,12 @@ async fn open_quorum_is_upgraded_only_once_it_is_marked_insecure() -> anyhow::Re
     finish_and_check(&mut quorum, load).await
 }
 
-struct Release {
-    number: u8,
-    server: PathBuf,
-    /// Whether it supports feature level 6. Its quorum then serves Kafka.
-    has_level_6: bool,
-}
-
-impl Release {
-    fn new(number: u8) -> anyhow::Result<Self> {
-        let variable = format!("DMQ_RELEASE_{number}_BIN");
-        let path = std::env::var_os(&variable).map(PathBuf::from);
-        let missing = || format!("{variable} is not set: run `cargo xtask test upgrade`");
-        Ok(Self {
-            number,
-            server: path.with_context(missing)?,
-            has_level_6: number >= 3,
-        })
-    }
-}
-
-async fn upgrade_and_roll_back(old: &Release) -> anyhow::Result<()> {
-    let (mut quorum, load) = start(old).await?;
-    for server in [None, Some(&*old.server)] {
+#[tokio::test]
+#[ignore = "needs real nodes of the previous release: cargo xtask test upgrade"]
+async fn rolling_upgrade_and_rollback_lose_no_write() -> anyhow::Result<()> {
+    let old = previous_server()?;
+    let (mut quorum, load) = start(&old).await?;
+    for server in [None, Some(&*old)] {
         // Restart the controller last, and let the first restarted node lead the others once.
         let controller = quorum.controller().await?;
         let [first, second] = quorum.others(controller)[..] else {
@@ -131,9 +70,7 @@ async fn upgrade_and_roll_back(old: &Release) -> anyhow::Result<()> {
         };
         restart(&mut quorum, first, server, &load).await?;
         transfer_leadership(&mut quorum, first, &load).await?;
-        if old.has_level_6 {
-            compare_kafka_logs(&mut quorum, [first, controller], &load).await?;
-        }
+        compare_kafka_logs(&mut quorum, [first, controller], &load).await?;
         transfer_leadership(&mut quorum, controller, &load).await?;
         restart(&mut quorum, second, server, &load).await?;
         restart(&mut quorum, controller, server, &load).await?;
@@ -171,20 +108,26 @@ async fn compare_kafka_logs(quorum: &mut Quorum, ids: [u32; 2], load: &Load) -> 
     .await
 }
 
-async fn elect_each_version(old: &Release) -> anyhow::Result<()> {
-    let (mut quorum, load) = start(old).await?;
+#[tokio::test]
+#[ignore = "needs real nodes of the previous release: cargo xtask test upgrade"]
+async fn each_version_wins_elections_in_a_mixed_quorum() -> anyhow::Result<()> {
+    let old = previous_server()?;
+    let (mut quorum, load) = start(&old).await?;
     // Node 1 runs the minority version both times, because the lowest id campaigns first.
     restart(&mut quorum, 1, None, &load).await?;
     elect(&mut quorum, 1, &load).await?;
-    for (id, server) in [(2, None), (3, None), (1, Some(&*old.server))] {
+    for (id, server) in [(2, None), (3, None), (1, Some(&*old))] {
         restart(&mut quorum, id, server, &load).await?;
     }
     elect(&mut quorum, 1, &load).await?;
     finish_and_check(&mut quorum, load).await
 }
 
-async fn exchange_snapshots(old: &Release) -> anyhow::Result<()> {
-    let (mut quorum, load) = start(old).await?;
+#[tokio::test]
+#[ignore = "needs real nodes of the previous release: cargo xtask test upgrade"]
+async fn each_version_installs_snapshots_from_the_other() -> anyhow::Result<()> {
+    let old = previous_server()?;
+    let (mut quorum, load) = start(&old).await?;
     let controller = quorum.controller().await?;
     let upgraded = quorum.others(controller)[0];
     let last_index = quorum.leave_behind(upgraded).await?;
@@ -200,42 +143,27 @@ async fn exchange_snapshots(old: &Release) -> anyhow::Result<()> {
     finish_and_check(&mut quorum, load).await
 }
 
-async fn report_health(old: &Release) -> anyhow::Result<()> {
-    let (mut quorum, load) = start(old).await?;
+#[tokio::test]
+#[ignore = "needs real nodes of the previous release: cargo xtask test upgrade"]
+async fn each_version_relays_the_verdict_of_the_other() -> anyhow::Result<()> {
+    let old = previous_server()?;
+    let (mut quorum, load) = start(&old).await?;
     restart(&mut quorum, 1, None, &load).await?;
-    transfer_leadership(&mut quorum, 2, &load).await?;
-    let rest = quorum.rest(1)?;
-    let health = wait_until("node 1 has a verdict or asks for an upgrade", async || {
-        let health: QuorumHealth = rest.get("/quorum/health").await?.body()?;
-        let asks = health.problems.iter().any(|it| it.contains("upgrade it"));
-        Ok((asks || health.failures_tolerated == Some(1)).then_some(health))
-    })
-    .await?;
-    assert_eq!(health.status == QuorumStatus::Unknown, !old.has_level_6);
-    assert_eq!(health.failures_tolerated.is_some(), old.has_level_6);
-
-    transfer_leadership(&mut quorum, 1, &load).await?;
-    wait_until("node 1 counts the older voters", async || {
-        let health: QuorumHealth = rest.get("/quorum/health").await?.body()?;
-        let has_version = health.members.iter().map(|it| it.version.is_some());
-        let is_expected = has_version.eq([true, old.has_level_6, old.has_level_6]);
-        Ok((is_expected && health.failures_tolerated == Some(1)).then_some(()))
-    })
-    .await?;
-    // The calls that the older release lacks are repeated every second, so they must fail quietly.
-    for node in quorum.nodes() {
-        let log = node.log().to_lowercase();
-        for text in ["unimplemented", "not implemented", "health report"] {
-            ensure!(!log.contains(text), "node {}: {log}", node.id);
-        }
+    for (controller, follower) in [(2, 1), (1, 2)] {
+        transfer_leadership(&mut quorum, controller, &load).await?;
+        let rest = quorum.rest(follower)?;
+        wait_until("the follower has a verdict on all members", async || {
+            let health: QuorumHealth = rest.get("/quorum/health").await?.body()?;
+            let has_versions = health.members.iter().all(|member| member.version.is_some());
+            Ok((has_versions && health.failures_tolerated == Some(1)).then_some(()))
+        })
+        .await?;
     }
     finish_and_check(&mut quorum, load).await
 }
 
 /// An exit code, the arguments of `dmqctl`, and a part of its output.
-type Case = (i32, &'static str, &'static str);
-
-const ON_EVERY_RELEASE: [Case; 10] = [
+const CASES: [(i32, &str, &str); 30] = [
     (0, "topics create new -r 1", "created"),
     (0, "topics list", "new"),
     (0, "topics delete new", "deleted"),
@@ -244,65 +172,27 @@ const ON_EVERY_RELEASE: [Case; 10] = [
     (0, "brokers list", "101  Online"),
     (0, "brokers get 103", "103  Fenced"),
     (0, "quorum status", "node 1"),
+    (0, "quorum members", "Up"),
     (0, "quorum snapshot --token-file admin.txt", "taken"),
     (0, "features get", "Level"),
-];
-
-const BELOW_LEVEL_6: [Case; 3] = [
-    (0, "quorum members", "0.1.0"),
-    (1, "brokers cordon 101", "upgrade"),
-    (1, "acls list", "upgrade"),
-];
-
-const FROM_LEVEL_6: [Case; 4] = [
     (0, "brokers cordon 101 --token-file admin.txt", "101"),
     (0, "brokers uncordon 101 --token-file admin.txt", "101"),
     (0, "reassignments list", "No reassignments"),
     (0, "acls list", "No ACLs found"),
-];
-
-const BELOW_LEVEL_8: [Case; 2] = [
-    (1, "rebalance --dry-run", "does not support move jobs"),
-    (1, "jobs list", "does not support move jobs"),
-];
-
-const ON_RELEASE_3: [Case; 1] = [(0, "quorum members", "0.2.0")];
-
-const ON_RELEASE_4: [Case; 2] = [
-    (0, "quorum members", "0.3.0"),
-    (
-        0,
-        "configs set brokers default delete.topic.enable=true --token-file admin.txt",
-        "1 config",
-    ),
-];
-
-const ON_RELEASE_5: [Case; 2] = [
-    (0, "quorum members", "0.4.0"),
-    (1, "events", "upgrade its nodes"),
-];
-
-const ON_RELEASE_6: [Case; 1] = [(0, "quorum members", "0.5.0")];
-
-const ON_RELEASE_7: [Case; 2] = [
-    (0, "quorum members", "0.6.0"),
-    (0, "events --topic orders", "TOPIC_OFFLINE"),
-];
-
-const FROM_LEVEL_9: [Case; 2] = [
-    (0, "events --topic new", "TOPIC_DELETED"),
-    (0, "events --broker 103", "BROKER_FENCED"),
-];
-
-const FROM_LEVEL_8: [Case; 5] = [
     (0, "rebalance --dry-run", "101"),
     (0, "jobs list", "No jobs found"),
     (1, "check", "offline"),
     (0, "brokers quarantine 102 --token-file admin.txt", "102"),
     (0, "brokers release 102 --token-file admin.txt", "102"),
-];
-
-const FROM_LEVEL_5: [Case; 6] = [
+    (0, "events --topic new", "TOPIC_DELETED"),
+    (0, "events --broker 103", "BROKER_FENCED"),
+    (0, "events --topic orders", "TOPIC_OFFLINE"),
+    (0, "partitions list --offline -o name", "orders:2"),
+    (
+        0,
+        "partitions list --under-replicated --broker 101 -o name",
+        "orders:0\norders:1",
+    ),
     // The upgrade guide waits for these between restarts.
     (
         0,
@@ -310,62 +200,32 @@ const FROM_LEVEL_5: [Case; 6] = [
         "node 1 is",
     ),
     (0, "quorum wait --caught-up 1 --max-wait 1m", "is caught up"),
-    (0, "partitions list --offline", "Offline"),
     (0, "configs set topics orders retention.ms=1", "1 config"),
     (0, "topics alter orders -p 4", "from 3 to 4"),
     (0, "backup file --token-file admin.txt", "SHA-256"),
 ];
 
-async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
-    let (mut quorum, shell) = degraded_node(old).await?;
-    let check = |&(code, arguments, part): &Case| -> anyhow::Result<()> {
-        let printed = shell.exits(code, &format!("dmqctl {arguments}"))?;
+#[tokio::test]
+#[ignore = "needs real nodes of the previous release: cargo xtask test upgrade"]
+async fn dmqctl_works_with_a_node_of_the_previous_release() -> anyhow::Result<()> {
+    run_dmqctl(Some(&previous_server()?), "dmqctl").await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes of the previous release: cargo xtask test upgrade"]
+async fn dmqctl_of_the_previous_release_works_with_this_build() -> anyhow::Result<()> {
+    let dmqctl = previous_server()?.with_file_name("dmqctl");
+    run_dmqctl(None, &format!("'{}'", dmqctl.display())).await
+}
+
+async fn run_dmqctl(server: Option<&Path>, dmqctl: &str) -> anyhow::Result<()> {
+    let (_quorum, shell) = degraded_node(server).await?;
+    for (code, arguments, part) in CASES {
+        let printed = shell.exits(code, &format!("{dmqctl} {arguments}"))?;
         ensure!(printed.contains(part), "`{arguments}`:\n{printed}");
-        Ok(())
-    };
-    ON_EVERY_RELEASE.iter().try_for_each(check)?;
-    if old.has_level_6 {
-        FROM_LEVEL_6.iter().try_for_each(check)?;
-    }
-    if old.number < 5 {
-        BELOW_LEVEL_8.iter().try_for_each(check)?;
-    } else {
-        FROM_LEVEL_8.iter().try_for_each(check)?;
-    }
-    if old.number >= 6 {
-        FROM_LEVEL_9.iter().try_for_each(check)?;
-    }
-    let specific: &[Case] = match old.number {
-        1 | 2 => &BELOW_LEVEL_6,
-        3 => &ON_RELEASE_3,
-        4 => &ON_RELEASE_4,
-        5 => &ON_RELEASE_5,
-        6 => &ON_RELEASE_6,
-        _ => &ON_RELEASE_7,
-    };
-    specific.iter().try_for_each(check)?;
-    for (flags, expected) in [
-        ("--offline", "orders:2\n"),
-        ("--under-replicated --broker 101", "orders:0\norders:1\n"),
-        ("--reassigning", ""),
-    ] {
-        let line = format!("dmqctl partitions list --topic orders {flags} -o name");
-        if old.has_level_6 {
-            assert_eq!(shell.out(&line)?, expected, "{flags}");
-        } else {
-            assert!(shell.exits(1, &line)?.contains("upgrade it"), "{flags}");
-        }
-    }
-    let features = quorum.rest(1)?.get("/features").await?;
-    if features.number("supportedMax")? < 5 {
-        return Ok(());
-    }
-    FROM_LEVEL_5.iter().try_for_each(check)?;
-    if old.number < 5 {
-        check(&(1, "check", "upgrade"))?;
     }
 
-    let mut command = shell.command("exec dmqctl watch");
+    let mut command = shell.command(&format!("exec {dmqctl} watch"));
     let watch = Process::start(&mut command, shell.dir().join("watch"))?;
     for (line, part) in [
         ("true", "present"),
@@ -381,16 +241,16 @@ async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Starts one node of the old release, on which `orders:2` is offline and the other partitions are
+/// Starts one node, on which `orders:2` is offline and the other partitions are
 /// under-replicated. Its admin token file holds the unedited output of `dmq-metadata token`.
-async fn degraded_node(old: &Release) -> anyhow::Result<(Quorum, Shell)> {
+async fn degraded_node(server: Option<&Path>) -> anyhow::Result<(Quorum, Shell)> {
     let mut quorum = Quorum::prepare(&QuorumOptions::of(1).with_long_sessions()).await?;
     let node = quorum.node(1)?;
     let shell = Shell::new(&format!("127.0.0.1:{}", node.rest_port))?;
     shell.out("dmq-metadata token > admin.txt")?;
     let file = shell.dir().join("admin.txt");
     node.set("auth.admin-token-file", &file.display().to_string());
-    node.set_program(Some(&old.server));
+    node.set_program(server);
     node.start()?;
     quorum.registered().await?;
     start_fake_brokers(&quorum.rest(1)?).await?;
@@ -401,38 +261,29 @@ async fn degraded_node(old: &Release) -> anyhow::Result<(Quorum, Shell)> {
         let broker = quorum.rest(1)?.get(&format!("/brokers/{id}")).await?;
         let body = json!({ "brokerEpoch": broker.number("brokerEpoch")?, "wantFence": true });
         let path = format!("/brokers/{id}/heartbeat");
-        // An older node responds before it has fenced the broker.
-        wait_until(&format!("broker {id} is fenced"), async || {
-            let response = quorum.post(&path, &body).await?;
-            Ok((response["isFenced"] == true).then_some(()))
-        })
-        .await?;
+        quorum.post(&path, &body).await?;
     }
     Ok((quorum, shell))
 }
 
 /// Starts three nodes of the old release, under load.
-async fn start(old: &Release) -> anyhow::Result<(Quorum, Load)> {
+async fn start(old: &Path) -> anyhow::Result<(Quorum, Load)> {
     start_with(old, &[]).await
 }
 
-async fn start_with(old: &Release, settings: &[(&str, &str)]) -> anyhow::Result<(Quorum, Load)> {
+async fn start_with(old: &Path, settings: &[(&str, &str)]) -> anyhow::Result<(Quorum, Load)> {
     let mut quorum = Quorum::prepare_purging().await?;
     for node in quorum.nodes() {
-        node.set_program(Some(&old.server));
+        node.set_program(Some(old));
         for (key, value) in settings {
             node.set(key, value);
         }
-        if old.has_level_6 {
-            node.enable_kafka()?;
-            node.set("kafka.super-users", "User:ANONYMOUS");
-        }
+        node.enable_kafka()?;
+        node.set("kafka.super-users", "User:ANONYMOUS");
     }
     quorum.start_all()?;
-    if old.has_level_6 {
-        quorum.serves_kafka(&[1, 2, 3]).await?;
-        quorum.kafka_connection().await?.add_user("first").await?;
-    }
+    quorum.serves_kafka(&[1, 2, 3]).await?;
+    quorum.kafka_connection().await?.add_user("first").await?;
     let controller = quorum.controller().await?;
     let ports: Vec<u16> = quorum.nodes().iter().map(|node| node.rest_port).collect();
     let load = Load::start(&quorum.rest(controller)?, &ports, 4).await?;

@@ -1,5 +1,5 @@
-//! Builds the binaries of earlier releases for upgrade tests. Each one is built from the git
-//! history and then cached.
+//! Builds the binaries of the previous release for upgrade tests, from the git history, and caches
+//! them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,74 +16,22 @@ type Binary = (&'static str, &'static str);
 const SERVER: Binary = ("dmq-node", SERVER_BINARY);
 const CTL: Binary = ("dmq-ctl", "dmqctl");
 const OPERATOR: Binary = ("dmq-operator", "dmq-operator");
+/// What the tests run. These share one build and one directory.
+const BINARIES: [Binary; 3] = [SERVER, CTL, OPERATOR];
 
 /// A released commit. `tests/golden` contains data written by it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Release {
-    /// Its number in `tests/golden` and in the names of tests.
-    pub number: u8,
     commit: &'static str,
     /// The environment variable that passes the server's path to tests.
     pub variable: &'static str,
-    /// What the tests run. These share one build and one directory.
-    binaries: &'static [Binary],
 }
 
 impl Release {
-    /// Feature level 1, SQL schema 1.
-    pub const FIRST: Self = Self {
-        number: 1,
-        commit: "da8d0f1bc5be0fac5c4ca42c0386872d6f0a7fa0",
-        variable: "DMQ_RELEASE_1_BIN",
-        binaries: &[SERVER],
-    };
-
-    /// Feature levels 2 to 5, SQL schema 2, backups.
-    pub const SECOND: Self = Self {
-        number: 2,
-        commit: "9d81c967e34a49cb6d46eaebc9fe3b4543dcb7bf",
-        variable: "DMQ_RELEASE_2_BIN",
-        binaries: &[SERVER],
-    };
-
-    /// Version 0.2.0: feature level 6, SQL schema 3, the Kafka listener.
-    pub const THIRD: Self = Self {
-        number: 3,
-        commit: "5e58af1d3ce8d3a9ebba512cd7d7749ffecee057",
-        variable: "DMQ_RELEASE_3_BIN",
-        binaries: &[SERVER],
-    };
-
-    /// Version 0.3.0: feature level 7.
-    pub const FOURTH: Self = Self {
-        number: 4,
-        commit: "36068d650d37f80e243364846ab229b135dde04b",
-        variable: "DMQ_RELEASE_4_BIN",
-        binaries: &[SERVER, CTL],
-    };
-
-    /// Version 0.4.0: feature level 8, the `dmq-kafka` chart.
-    pub const FIFTH: Self = Self {
-        number: 5,
-        commit: "653c733df272ccefe15cd46d43de4d72a73479c9",
-        variable: "DMQ_RELEASE_5_BIN",
-        binaries: &[SERVER, CTL],
-    };
-
-    /// Version 0.5.0: feature level 9, SQL schema 4, the event history.
-    pub const SIXTH: Self = Self {
-        number: 6,
-        commit: "009653bb6dc6092a5448e3a9006156ba297f8abe",
-        variable: "DMQ_RELEASE_6_BIN",
-        binaries: &[SERVER, CTL],
-    };
-
     /// Version 0.6.0: feature level 10, SQL schema 5, delegation tokens.
     pub const NEWEST: Self = Self {
-        number: 7,
         commit: "350fe6e13769edac19118f409fc7fecd49b17890",
         variable: "DMQ_RELEASE_7_BIN",
-        binaries: &[SERVER, CTL, OPERATOR],
     };
 
     /// Returns the path of the release's server, building the release if it is not cached.
@@ -91,7 +39,7 @@ impl Release {
         self.binary(SERVER)
     }
 
-    /// Returns the path of the release's operator, which only the newest release builds.
+    /// Returns the path of the release's operator.
     pub fn operator(self) -> anyhow::Result<PathBuf> {
         self.binary(OPERATOR)
     }
@@ -103,7 +51,7 @@ impl Release {
         let lock = fs::File::open(&directory)?;
         lock.lock()?;
         let is_cached = |(_, name): &Binary| directory.join(name).is_file();
-        if !self.binaries.iter().all(is_cached) {
+        if !BINARIES.iter().all(is_cached) {
             let sources = directory.join("sources");
             self.extract(&root(), &sources)?;
             // Without `rustup`, the host's only toolchain has to do.
@@ -113,8 +61,8 @@ impl Release {
                 process::step("installing the release's Rust toolchain", install)?;
             }
             let title = format!("building release {}", self.short_commit());
-            process::step(&title, build(&sources, self.binaries))?;
-            for (_, name) in self.binaries {
+            process::step(&title, build(&sources))?;
+            for (_, name) in BINARIES {
                 fs::rename(
                     sources.join("target/debug").join(name),
                     directory.join(name),
@@ -156,11 +104,11 @@ impl Release {
 
 /// Returns the build command. It does not optimise, because upgrade tests mostly wait for disks and
 /// elections.
-fn build(sources: &Path, binaries: &[Binary]) -> Command {
+fn build(sources: &Path) -> Command {
     let mut build = in_release("cargo", sources);
     // The `crash-points` feature lets tests use small log segments.
     build.args(["build", "--locked", "--features=dmq-log/crash-points"]);
-    for (package, _) in binaries {
+    for (package, _) in BINARIES {
         build.args(["--package", package]);
     }
     build.args([
@@ -194,9 +142,9 @@ mod tests {
     fn missing_history_error_suggests_a_fix() {
         let checkout = tempfile::tempdir().unwrap();
         let sources = checkout.path().join("sources");
-        let error = Release::THIRD.extract(checkout.path(), &sources);
+        let error = Release::NEWEST.extract(checkout.path(), &sources);
         let message = error.unwrap_err().to_string();
-        assert!(message.contains("5e58af1"), "{message}");
+        assert!(message.contains("350fe6e"), "{message}");
         assert!(message.contains("git fetch --unshallow"), "{message}");
         assert!(!sources.exists());
     }

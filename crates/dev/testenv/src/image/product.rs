@@ -25,9 +25,6 @@ pub struct Contents {
     /// Use the optimised release binaries instead of the test build.
     #[arg(long)]
     pub release: bool,
-    /// Also build an image of the first release, for upgrade tests.
-    #[arg(long)]
-    pub with_first_release: bool,
     /// Also build images of the previous version's server and operator, for upgrade tests.
     #[arg(long)]
     pub with_latest_release: bool,
@@ -96,9 +93,6 @@ const RECIPES: [Recipe; 7] = [
     PAUSE,
 ];
 
-/// The first release reports version 0.1.0, like its successor. The lower tag tells the operator
-/// that it does not support TLS.
-const FIRST_TAG: &str = "0.0.9";
 /// The tag that the newest release's chart and operator use by default. It must differ from the
 /// workspace's version, or its images would replace this build's.
 const NEWEST_TAG: &str = "0.6.0";
@@ -171,9 +165,6 @@ pub(super) fn archives(store: &Store, contents: Contents) -> anyhow::Result<Vec<
     let mut archives = Vec::new();
     for recipe in &RECIPES {
         archives.push(recipe.write_built(store, &version, &binaries)?);
-    }
-    if contents.with_first_release {
-        archives.push(NODE.write_release(store, FIRST_TAG, &Release::FIRST.server()?)?);
     }
     if contents.with_latest_release {
         archives.push(NODE.write_release(store, NEWEST_TAG, &Release::NEWEST.server()?)?);

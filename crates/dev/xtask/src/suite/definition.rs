@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::Options;
 use crate::process::Timeouts;
-use crate::release::Release;
 
 /// A prerequisite of a suite.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,8 +19,8 @@ pub(super) enum Need {
     /// Temporary files on tmpfs, if there is enough space. The tests assume a stable controller,
     /// and a stalled disk would cause a leader change.
     Memory,
-    /// The binaries of an earlier release, built from Git history.
-    Release(Release),
+    /// The binaries of the previous release, built from Git history.
+    PreviousRelease,
     /// Images of the previous version's server and operator, built from Git history.
     LatestReleaseImages,
     /// The object stores and the proxy for backup tests.
@@ -81,12 +80,9 @@ impl Need {
     fn is_for(self, test: &str) -> bool {
         match self {
             Self::ReleaseBuild => false,
-            Self::Release(Release::NEWEST) | Self::LatestReleaseImages => {
+            Self::PreviousRelease | Self::LatestReleaseImages => {
                 test.contains("upgrade::") || test.starts_with("soak::random_rounds")
             }
-            Self::Release(Release::FIRST) if test.contains("first_release") => true,
-            Self::Release(Release::FOURTH) if test.starts_with("watcher::") => true,
-            Self::Release(release) => test.contains(&format!("release_{}", release.number)),
             Self::Kind => test.starts_with("demo::kind"),
             Self::CertManager => test.starts_with("secure::") || test.contains("cert_manager"),
             Self::KafkaImage => test.starts_with("kafka::"),

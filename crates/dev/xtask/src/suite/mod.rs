@@ -99,7 +99,7 @@ pub(crate) fn prepare(options: &Options) -> anyhow::Result<()> {
     if is_wanted(Need::Kubernetes) {
         cluster::prepare(options.provider);
     }
-    if is_wanted(Need::Release(Release::NEWEST)) {
+    if is_wanted(Need::PreviousRelease) {
         let _ = Release::NEWEST.server();
     }
     if is_wanted(Need::S3) {

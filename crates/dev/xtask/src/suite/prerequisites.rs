@@ -53,8 +53,6 @@ impl<'a> Prerequisites<'a> {
             images: image::Contents {
                 release: is_wanted(Need::ReleaseBuild),
                 // Without Git history, only the suites that need this release are skipped.
-                with_first_release: is_wanted(Need::Release(Release::FIRST))
-                    && Release::FIRST.is_in_history(),
                 with_latest_release: is_wanted(Need::LatestReleaseImages)
                     && Release::NEWEST.is_in_history(),
                 with_kafka: is_wanted(Need::KafkaImage),
@@ -157,7 +155,7 @@ fn satisfy(
         Need::Memory => {
             memory::directory().map_or_else(Vec::new, |directory| path("TMPDIR", directory))
         }
-        Need::Release(release) => path(release.variable, release.server()?),
+        Need::PreviousRelease => path(Release::NEWEST.variable, Release::NEWEST.server()?),
         Need::LatestReleaseImages => Release::NEWEST.operator().map(|_| Environment::new())?,
         Need::S3 => {
             install(&[("tinyproxy", "tinyproxy-bin")])?;

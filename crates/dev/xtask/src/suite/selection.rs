@@ -69,7 +69,6 @@ mod tests {
 
     use super::super::definition::Need;
     use super::*;
-    use crate::release::Release;
 
     #[test]
     fn every_test_target_is_run_by_cargo_test_or_by_a_suite() {
@@ -168,9 +167,8 @@ mod tests {
         assert_eq!(extras("secure::test"), [Need::CertManager]);
         assert!(extras("kafka::with_cert_manager").contains(&Need::CertManager));
         assert!(extras("kafka::upgrade::test").contains(&Need::Prometheus));
-        let latest = [Need::Release(Release::NEWEST), Need::LatestReleaseImages];
+        let latest = [Need::PreviousRelease, Need::LatestReleaseImages];
         assert_eq!(extras("upgrade::test"), latest);
-        assert!(extras("upgrade::first_release").contains(&Need::Release(Release::FIRST)));
         for suites in ["", "lint", "kafka e2e"] {
             assert!(chosen(&only(suites, "test")).is_err(), "{suites}");
         }
@@ -191,7 +189,7 @@ mod tests {
             ..options("image kube e2e", "")
         };
         for suite in chosen(&short).unwrap() {
-            let is_old = |need| matches!(need, Need::Release(_) | Need::LatestReleaseImages);
+            let is_old = |need| matches!(need, Need::PreviousRelease | Need::LatestReleaseImages);
             assert!(!suite.needs(&short).any(is_old), "{}", suite.name);
         }
     }

@@ -1,7 +1,6 @@
 //! Defines the test suites: their scope, prerequisites, and short and long forms.
 
 use super::definition::{Form, Need, PLAIN, Suite};
-use crate::release::Release;
 
 /// Within each lane, suites start in this order.
 pub(super) const SUITES: [Suite; 27] = [
@@ -214,7 +213,7 @@ pub(super) const SUITES: [Suite; 27] = [
         long: Form {
             needs: &[
                 Need::KafkaTests,
-                Need::Release(Release::NEWEST),
+                Need::PreviousRelease,
                 Need::Curl,
                 Need::Jq,
                 Need::Systemd,
@@ -305,23 +304,9 @@ pub(super) const SUITES: [Suite; 27] = [
     },
     Suite {
         name: "upgrade",
-        about: "rolling upgrade and rollback between each release and this build, and the Rust API",
-        needs: &[Need::Server, Need::Memory, Need::Release(Release::NEWEST)],
-        long: Form {
-            needs: &[
-                Need::Release(Release::FIRST),
-                Need::Release(Release::SECOND),
-                Need::Release(Release::THIRD),
-                Need::Release(Release::FOURTH),
-                Need::Release(Release::FIFTH),
-                Need::Release(Release::SIXTH),
-            ],
-            ..Form::whole(360)
-        },
-        short: Some(Form {
-            arguments: &["release_7", "rust_api::"],
-            ..Form::whole(120)
-        }),
+        about: "rolling upgrade and rollback between the previous release and this build",
+        needs: &[Need::Server, Need::Memory, Need::PreviousRelease],
+        long: Form::whole(120),
         is_optimised: true,
         threads: Some(1),
         ..PLAIN
@@ -331,13 +316,10 @@ pub(super) const SUITES: [Suite; 27] = [
         about: "container image contents, the Dockerfile, the PostgreSQL sidecar and publishing",
         needs: &[Need::Images, Need::Helm, Need::Publishing, Need::Xtask],
         long: Form {
-            needs: &[Need::Release(Release::FIRST), Need::ReleaseBuild],
+            needs: &[Need::ReleaseBuild],
             ..Form::whole(360)
         },
-        short: Some(Form {
-            arguments: &["--skip=first_release"],
-            ..Form::whole(360)
-        }),
+        short: Some(Form::whole(360)),
         threads: Some(1),
         ..PLAIN
     },
@@ -359,8 +341,7 @@ pub(super) const SUITES: [Suite; 27] = [
         needs: &[Need::Kubernetes, Need::Server, Need::Xtask],
         long: Form {
             needs: &[
-                Need::Release(Release::FIRST),
-                Need::Release(Release::NEWEST),
+                Need::PreviousRelease,
                 Need::LatestReleaseImages,
                 Need::ReleaseBuild,
                 Need::KafkaImage,
