@@ -1,9 +1,8 @@
 //! Checks that every node and every tool reports the same health.
 
 use anyhow::Context as _;
-use dmq_api::rest::health::{
-    HealthEventKind, HealthEvents, PartitionStatusList, QuorumHealth, QuorumStatus,
-};
+use dmq_api::rest::health::{PartitionStatusList, QuorumHealth, QuorumStatus};
+use dmq_api::rest::history::HistoryPage;
 use dmq_harness::local::{Quorum, wait_until};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -28,17 +27,19 @@ async fn wait_for_verdict(
     .await
 }
 
-/// Waits until the last event about member or broker `id` on `node` is of the given kind.
+/// Waits until `node` has an event of this kind about member or broker `id`.
 async fn wait_for_event(
     quorum: &mut Quorum,
     node: u32,
-    (kind, id): (HealthEventKind, u32),
+    (kind, id): (&str, u32),
 ) -> anyhow::Result<()> {
-    let rest = quorum.rest(node)?;
-    wait_until(&format!("node {node} records {kind:?} {id}"), async || {
-        let history: HealthEvents = rest.get("/quorum/health/events").await?.body()?;
-        let last = history.events.iter().rfind(|event| event.id == id);
-        Ok(last.is_some_and(|event| event.kind == kind).then_some(()))
+    let (rest, suffix) = (quorum.rest(node)?, format!("/{id}"));
+    wait_until(&format!("node {node} records {kind} {id}"), async || {
+        let page: HistoryPage = rest.get(&format!("/events?kind={kind}")).await?.body()?;
+        let mut subjects = page.events.iter().map(|event| &event.subject);
+        Ok(subjects
+            .any(|subject| subject.ends_with(&suffix))
+            .then_some(()))
     })
     .await
 }
@@ -55,8 +56,8 @@ async fn survivors_report_that_no_more_failures_are_tolerated() -> anyhow::Resul
     quorum.fence_broker().await?;
     quorum.node(killed)?.kill()?;
     for &node in &survivors {
-        wait_for_event(&mut quorum, node, (HealthEventKind::BrokerFenced, 103)).await?;
-        wait_for_event(&mut quorum, node, (HealthEventKind::MemberLost, killed)).await?;
+        wait_for_event(&mut quorum, node, ("BROKER_FENCED", 103)).await?;
+        wait_for_event(&mut quorum, node, ("MEMBER_LOST", killed)).await?;
         let health = wait_for_verdict(&mut quorum, node, (QuorumStatus::Degraded, Some(0))).await?;
         assert_eq!((health.node_id, health.from_controller), (node, true));
         let lost = format!("node {killed} is not responding");
@@ -66,7 +67,7 @@ async fn survivors_report_that_no_more_failures_are_tolerated() -> anyhow::Resul
 
     quorum.node(killed)?.start()?;
     for &node in &survivors {
-        wait_for_event(&mut quorum, node, (HealthEventKind::MemberReturned, killed)).await?;
+        wait_for_event(&mut quorum, node, ("MEMBER_RETURNED", killed)).await?;
         wait_for_verdict(&mut quorum, node, (QuorumStatus::Healthy, Some(1))).await?;
     }
 

@@ -118,10 +118,10 @@ async fn crash_is_explained(cluster: &mut Cluster) -> anyhow::Result<()> {
             let history = cluster
                 .quorum
                 .rest(node)?
-                .get("/quorum/health/events")
+                .get("/events?kind=BROKER_FENCED&broker=0")
                 .await?;
-            let last = history.json["events"].as_array().and_then(|all| all.last());
-            Ok(last.is_some_and(|it| it["id"] == 0 && it["reason"] == "CRASHED"))
+            let mut events = history.json["events"].as_array().into_iter().flatten();
+            Ok(events.any(|event| event["evidence"] == "CRASHED"))
         };
         cluster
             .until("the event has a reason", is_explained)

@@ -4,7 +4,7 @@
 use std::fs;
 
 use anyhow::{Context as _, ensure};
-use dmq_api::rest::health::ExplainedEvents;
+use dmq_api::rest::history::HistoryPage;
 use dmq_harness::local::{Quorum, QuorumOptions};
 use reqwest::Method;
 
@@ -73,10 +73,10 @@ async fn expect_named(cluster: &mut Cluster, path: &str, id: &str) -> anyhow::Re
         let rest = cluster.quorum.rest(node)?;
         let is_named = async |_: &mut Cluster| {
             let problem = rest.get("/broker-health").await?.json["problems"][0].to_string();
-            let history: ExplainedEvents = rest.get("/quorum/health/events").await?.body()?;
-            let events = history.offline_directories.iter();
-            let events = events.map(|it| (it.broker_id, it.directory_id.as_str()));
-            Ok(problem.contains(&cause) && events.eq([(2, id)]))
+            let page: HistoryPage = rest.get("/events?kind=DIRECTORY_FAILED").await?.body()?;
+            let events = page.events.iter();
+            let events = events.map(|it| (it.subject.as_str(), it.evidence.as_deref()));
+            Ok(problem.contains(&cause) && events.eq([("brokers/2", Some(id))]))
         };
         cluster.until("the directory is named", is_named).await?;
     }

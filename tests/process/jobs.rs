@@ -6,7 +6,6 @@ use dmq_harness::local::{Quorum, QuorumOptions, Rest, start_fake_brokers, wait_u
 use serde_json::{Value, json};
 
 use crate::backup::{backup, restore, wipe_all};
-use crate::release::Release;
 
 const JOBS: &str = "/move-jobs";
 
@@ -146,37 +145,6 @@ async fn job_survives_a_failover_and_a_full_restart() -> anyhow::Result<()> {
         "{drained}"
     );
     quorum.same_state_everywhere().await.map(drop)
-}
-
-#[tokio::test]
-#[ignore = "needs real nodes: cargo xtask test process"]
-async fn job_is_kept_in_memory_until_the_level_is_raised() -> anyhow::Result<()> {
-    let mut quorum = Quorum::prepare(&options(1)).await?;
-    std::fs::copy(
-        Release(2).golden("quorum.backup"),
-        quorum.dir().join("quorum.backup"),
-    )?;
-    let (code, printed) = restore(&quorum, 1, &[])?;
-    assert_eq!(code, 0, "{printed}");
-    let rest = restart(&mut quorum).await?;
-    create_topic(&rest, 3).await?;
-    let lost = submit(&rest, &file()).await?;
-    expect(&rest, &lost, json!({"durable": false, "runningMoves": 1})).await?;
-
-    let rest = restart(&mut quorum).await?;
-    let job = submit(&rest, &file()).await?;
-    assert_eq!(rest.get(&lost).await?.status, 404);
-    complete_move(&rest, &job, 0).await?;
-
-    quorum.registered().await?;
-    rest.put("/features", &json!({"featureLevel": 8}))
-        .await?
-        .success()?;
-    expect(&rest, &job, json!({"durable": true})).await?;
-    let rest = restart(&mut quorum).await?;
-    complete_move(&rest, &job, 1).await?;
-    complete_move(&rest, &job, 2).await?;
-    check_cleaned_up(&rest, &job).await
 }
 
 #[tokio::test]

@@ -97,8 +97,8 @@ async fn automatic_quarantine_survives_a_failover_and_ends_when_turned_off() -> 
 
     node.kill()?;
     let new = cluster.until("/metrics", metric).await?;
-    let events = "/quorum/health/events";
-    cluster.until(events, "Broker 2 was quarantined (").await?;
+    let events = "/events?kind=BROKER_QUARANTINED";
+    cluster.until(events, "quarantined broker 2").await?;
 
     let node = cluster.quorum.node(old)?;
     node.set(MODE, "off");

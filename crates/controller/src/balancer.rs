@@ -4,7 +4,7 @@
 use std::mem;
 use std::time::Duration;
 
-use dmq_metadata::{Command, FeatureLevel, Operation, balance};
+use dmq_metadata::{Command, Operation, balance};
 
 use crate::{LocalState, batches};
 
@@ -47,7 +47,7 @@ impl Balancer {
     pub fn step(&mut self, local: LocalState<'_>) -> Vec<ElectionRound> {
         let LocalState { now, image, status } = local;
         let mut rounds = Vec::new();
-        if image.feature_level() < FeatureLevel::CONTROLLER_WORK || status.is_leadership_frozen {
+        if status.is_leadership_frozen {
             *self = Self::new(now);
             return rounds;
         }

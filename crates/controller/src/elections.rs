@@ -97,9 +97,7 @@ impl Elections {
     ) -> RoundPlan {
         let LocalState { image, status, .. } = local;
         let earlier = self.0.take();
-        let is_supported =
-            image.serves_kafka() && image.feature_level() >= FeatureLevel::LONGEST_LOG;
-        let Some(term) = active_term(status).filter(|_| is_supported) else {
+        let Some(term) = active_term(status).filter(|_| image.serves_kafka()) else {
             return RoundPlan::StandBy;
         };
         let usable = connection.and_then(|connection| usable(image, connection));

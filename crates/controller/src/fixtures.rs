@@ -34,6 +34,7 @@ impl Node {
             now: Duration::ZERO,
         };
         node.status.ready = true;
+        node.status.feature_level = node.cluster.image.feature_level();
         node.win_election();
         node
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use dmq_kafka::Quorum;
 use dmq_kafka::fetch::Plan;
 use dmq_metadata::kafka::{HOLDS_MAX, Hold, HoldCause};
-use dmq_metadata::{BrokerId, DirectoryId, FeatureLevel, Image, Term, UpdateKafkaHolds};
+use dmq_metadata::{BrokerId, DirectoryId, Image, Term, UpdateKafkaHolds};
 use dmq_replica::HeldBroker;
 
 use self::fetches::FOREIGN_HELD_FOR;
@@ -118,7 +118,7 @@ impl Positions {
     /// Returns the command that stores what the fetches have revealed, so that it outlives this
     /// leader. It stays due until `image` has it.
     pub fn due(&mut self, image: &Image, term: Term, now: Duration) -> Option<UpdateKafkaHolds> {
-        if image.feature_level() < FeatureLevel::STORED_HOLDS || !self.enter(term, now) {
+        if !self.enter(term, now) {
             return None;
         }
         let holds = self.revise(image.holds(), |offset| image.is_lost_offset(offset), now);

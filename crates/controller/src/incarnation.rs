@@ -2,7 +2,7 @@
 //! before it, and which jobs it has stopped.
 
 use dmq_metadata::events::{Event, EventId, EventKind, EventSubject};
-use dmq_metadata::{FeatureLevel, Image, LogIndex, NodeId, RecordEvent};
+use dmq_metadata::{Image, LogIndex, NodeId, RecordEvent};
 use dmq_replica::INDEX_GAP;
 use jiff::Timestamp;
 
@@ -23,9 +23,7 @@ pub fn events(image: &Image, survivor: Option<NodeId>) -> Vec<RecordEvent> {
         subject: EventSubject::Cluster,
         message: describe(image, first, survivor),
     };
-    let has_kind = image.feature_level() >= FeatureLevel::FAIR_HISTORY;
-    let stale = image.jobs().unfinished();
-    let stale = stale.filter(|job| job.is_stale && has_kind);
+    let stale = image.jobs().unfinished().filter(|job| job.is_stale);
     let stopped = stale.map(|job| RecordEvent {
         kind: EventKind::JobInterrupted,
         subject: EventSubject::Job(job.id),
@@ -54,10 +52,6 @@ fn describe(image: &Image, first: EventId, survivor: Option<NodeId>) -> String {
             "",
             last_before(rebuild.id),
         ),
-        // Below this level, a rebuild leaves no event.
-        (.., last) if image.feature_level() < FeatureLevel::FAIR_HISTORY => {
-            ("was restored, rebuilt or imported".to_owned(), "", last)
-        }
         (.., None) => ("was imported from KRaft".to_owned(), "", None),
         (.., last) => (
             "was restored from a backup".to_owned(),
@@ -84,8 +78,8 @@ mod tests {
 
     use super::*;
 
-    fn message(level: FeatureLevel, survivor: Option<NodeId>) -> String {
-        let mut cluster = Cluster::at_level_with_brokers(level, 1);
+    fn message(survivor: Option<NodeId>) -> String {
+        let mut cluster = Cluster::with_brokers(1);
         assert_eq!(events(&cluster.image, survivor), []);
         start_new_history_at(&mut cluster.image, LogIndex(INDEX_GAP + 9)).unwrap();
         events(&cluster.image, survivor).remove(0).message
@@ -135,12 +129,11 @@ mod tests {
 
     #[test]
     fn event_names_the_kind_of_recovery_and_the_gap() {
-        for (level, survivor, expected) in [
-            (FeatureLevel::MAX, Some(NodeId(2)), "by force from node 2"),
-            (FeatureLevel::MAX, None, "restored from a backup"),
-            (FeatureLevel::EVENTS, None, "restored, rebuilt or imported"),
+        for (survivor, expected) in [
+            (Some(NodeId(2)), "by force from node 2"),
+            (None, "restored from a backup"),
         ] {
-            let message = message(level, survivor);
+            let message = message(survivor);
             assert!(message.contains(expected), "{message}");
             assert!(message.contains("gap after event 3-0 at "), "{message}");
         }

@@ -5,26 +5,23 @@
 //! [`Scheduler::step`], and then commits all that [`Scheduler::next_writes`] returns. A plan takes
 //! seconds, so it is made outside of the turns, and takes one for each of its writes.
 
-mod board;
-mod legacy;
 mod rounds;
 mod writes;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::mem;
+use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_metadata::events::{EventSubject, Evidence};
 use dmq_metadata::moves::{JobId, JobState, MoveJob};
 use dmq_metadata::undo::Reconciler;
-use dmq_metadata::{Command, Image, Principal, TopicName};
+use dmq_metadata::{Command, Image, Partition, Principal, TopicName};
 use dmq_rebalance::disks::{Overflow, overflowing};
-use dmq_rebalance::jobs::{self, Observed, Step};
+use dmq_rebalance::jobs::{self, Observed, Reason, Step};
 use dmq_rebalance::sizes::Snapshot;
 use dmq_replica::RequestError;
 
-pub use self::board::{Board, Wait};
-pub use self::legacy::Staged;
 pub use self::rounds::{Pause, Refresh};
 use self::rounds::{Rounds, Task, Turn};
 pub use self::writes::{Purpose, WriteError, Writes, barrier, effect, rejected};
@@ -56,12 +53,11 @@ pub enum Action {
     Plan(Box<MoveJob>),
 }
 
-/// Something to log or to show to users.
+/// Something to log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
     /// A job has completed, or has been cancelled.
     Finished(JobId, JobState),
-    /// A job has failed, or was lost on its way to the log.
     Failed(JobId, String),
     /// The disk guard has reverted a copy, which may be a job's.
     Reverted(Option<JobId>, String),
@@ -69,10 +65,18 @@ pub enum Notice {
     Retrying(Option<JobId>, String),
 }
 
+/// Why a job has taken no step.
+#[derive(Clone, Debug)]
+pub struct Wait {
+    /// What it waits for, or the error after which it waits to retry.
+    pub reason: Result<Reason, String>,
+    pub decided_at: Duration,
+}
+
 /// The memory of the controller during one term.
 #[derive(Debug, Default)]
 pub struct Scheduler {
-    board: Board,
+    waits: BTreeMap<JobId, Wait>,
     rounds: Rounds,
     reconciler: Reconciler,
     /// What remains to be done in this turn.
@@ -83,35 +87,39 @@ pub struct Scheduler {
     planning: Option<JobId>,
     /// `None` until the turn after a check, so that a slow one cannot starve the steps.
     next_guard: Option<Duration>,
-    next_replication: Duration,
     notices: Vec<Notice>,
 }
 
 #[derive(Debug)]
 enum Pending {
     Writes(Writes),
-    /// It is conditional on the partition as it was in the image, where it was found safe.
-    Revert(Overflow, Box<Image>),
-    /// Follows the writes that move the jobs from memory to the log.
-    EndOfReplication,
+    /// It is conditional on the partition as it was when the revert was found safe.
+    Revert(Overflow, Arc<Partition>),
+}
+
+/// Returns what the steps and the plans of jobs are decided from.
+pub fn observe<'a>(local: LocalState<'a>, sizes: &'a Snapshot) -> Observed<'a> {
+    Observed {
+        image: local.image,
+        sizes,
+        now: local.status.log_time.max(local.image.log_time()),
+        is_held: local.status.is_leadership_frozen,
+    }
 }
 
 impl Scheduler {
-    pub fn board(&self) -> &Board {
-        &self.board
+    pub fn waits(&self) -> &BTreeMap<JobId, Wait> {
+        &self.waits
     }
 
     /// Starts a turn. The disk guard comes first, so that it waits for at most one step.
     pub fn step(&mut self, seen: Observations<'_>) -> Action {
         let local = seen.local;
         self.guard_disks(seen);
-        if self.backlog.is_empty() && seen.may_plan && local.now >= self.next_replication {
-            self.replicate(local);
-        }
         if !self.backlog.is_empty() {
             return Action::Continue;
         }
-        match self.rounds.next(self.board.jobs(local.image), local) {
+        match self.rounds.next(local) {
             Turn::Take(task) => {
                 self.deciding = Some(task);
                 let action = match task {
@@ -144,10 +152,7 @@ impl Scheduler {
             match self.backlog.pop_front()? {
                 Pending::Writes(writes) => return Some(writes),
                 Pending::Revert(..) if local.status.is_leadership_frozen => {}
-                Pending::Revert(overflow, image) => {
-                    return Some(self.revert(&overflow, &image, local));
-                }
-                Pending::EndOfReplication => self.board.in_memory = None,
+                Pending::Revert(overflow, row) => return Some(revert(&overflow, &row, local)),
             }
         }
     }
@@ -180,11 +185,6 @@ impl Scheduler {
                 self.notices.push(Notice::Reverted(job, message));
             }
             (Purpose::Revert(job, _), Err(error)) => self.report(job, &error, local.now),
-            (Purpose::Replication(_), Ok(())) => {}
-            (Purpose::Replication(id), Err(error)) => {
-                let message = format!("failed to replicate job {id}; submit it again: {error}");
-                self.notices.push(Notice::Failed(id, message));
-            }
         }
     }
 
@@ -210,18 +210,18 @@ impl Scheduler {
     }
 
     fn step_job(&mut self, id: JobId, seen: Observations<'_>) -> Action {
-        let observed = self.board.observe(seen.local, seen.sizes);
+        let observed = observe(seen.local, seen.sizes);
         let is_due = |job: &&MoveJob| self.planning != Some(id) && !job.state.is_finished();
-        let Some(job) = observed.jobs.get(id).filter(is_due) else {
+        let Some(job) = observed.image.jobs().get(id).filter(is_due) else {
             return Action::Continue;
         };
         match jobs::next_step(job, observed) {
             Step::Write(command) => {
                 let writes = Writes::one(*command, Purpose::Step(id));
                 self.backlog.push_back(Pending::Writes(writes));
-                self.board.waits.remove(&id);
+                self.waits.remove(&id);
             }
-            Step::Wait(reason) => self.board.wait(id, Ok(reason), seen.local.now),
+            Step::Wait(reason) => self.wait(id, Ok(reason), seen.local.now),
             Step::Plan if seen.may_plan => {
                 self.planning = Some(id);
                 return Action::Plan(Box::new(job.clone()));
@@ -233,8 +233,7 @@ impl Scheduler {
 
     /// Restores the throttles and minimums that no copy needs.
     fn clean_up(&mut self, local: LocalState<'_>) -> Action {
-        let jobs = self.board.jobs(local.image);
-        for transaction in self.reconciler.due(local.image, jobs, local.now) {
+        for transaction in self.reconciler.due(local.image) {
             let command = Command::Transaction(transaction);
             let writes = Writes::one(command, Purpose::CleanUp);
             self.backlog.push_back(Pending::Writes(writes));
@@ -253,41 +252,23 @@ impl Scheduler {
         if seen.samples.reports.is_empty() {
             return;
         }
-        let jobs = self.board.jobs(image);
-        for overflow in overflowing(image, seen.samples, |key| jobs.running(key).is_some()) {
-            let image = Box::new(image.clone());
-            self.backlog.push_back(Pending::Revert(overflow, image));
+        let has_job = |key| image.jobs().running(key).is_some();
+        for overflow in overflowing(image, seen.samples, has_job) {
+            let (topic, number) = overflow.partition;
+            let row = image.partition(topic, number).cloned();
+            self.backlog
+                .extend(row.map(|row| Pending::Revert(overflow, row)));
         }
     }
 
-    /// Uses the jobs as they are now, because each revert changes its job's revision.
-    fn revert(&self, overflow: &Overflow, found_in: &Image, local: LocalState<'_>) -> Writes {
-        let sizes = Snapshot::default();
-        let observed = Observed {
-            image: found_in,
-            ..self.board.observe(local, &sizes)
-        };
-        let job = observed.jobs.running(overflow.partition).map(|it| it.id);
-        let (topic, partition) = overflow.partition;
-        let topic = found_in.topic_by_id(topic).map(|it| &it.name);
-        let evidence = topic.map(|name| Evidence {
-            subject: EventSubject::Topic(name.clone()),
-            text: overflow.to_string(),
-        });
-        let topic = topic.map_or("", TopicName::as_str);
-        let message = format!("reverted the move of {topic}:{partition}: {overflow}");
-        Writes {
-            account: Principal::controller(),
-            evidence: Vec::from_iter(evidence),
-            commands: jobs::revert(overflow, observed),
-            purpose: Purpose::Revert(job, message),
-        }
+    fn wait(&mut self, id: JobId, reason: Result<Reason, String>, decided_at: Duration) {
+        self.waits.insert(id, Wait { reason, decided_at });
     }
 
     /// Fails the job if no retry can get past `error`, and returns whether it does.
     fn fail_if_lasting(&mut self, id: JobId, error: &WriteError, image: &Image) -> bool {
         if let WriteError::Request(RequestError::Rejected(rejection)) = error
-            && let Some(job) = self.board.jobs(image).get(id)
+            && let Some(job) = image.jobs().get(id)
             && let Some(command) = jobs::rejected(job, rejection)
         {
             let writes = Writes::one(command, Purpose::Failure(id));
@@ -309,13 +290,13 @@ impl Scheduler {
             return;
         }
         if let Some(id) = job {
-            self.board.wait(id, Err(error.to_string()), now);
+            self.wait(id, Err(error.to_string()), now);
         }
         self.notices.push(Notice::Retrying(job, error.to_string()));
     }
 
     fn report_end(&mut self, id: JobId, image: &Image) {
-        let job = self.board.jobs(image).get(id);
+        let job = image.jobs().get(id);
         let Some(job) = job.filter(|it| it.state.is_finished()) else {
             return;
         };
@@ -325,6 +306,27 @@ impl Scheduler {
             }
             (state, _) => Notice::Finished(id, state),
         });
+    }
+}
+
+/// Uses the jobs as they are now, because each revert changes its job's revision.
+fn revert(overflow: &Overflow, row: &Partition, local: LocalState<'_>) -> Writes {
+    let job = local.image.jobs().running(row.key()).map(|job| job.id);
+    let topic = local
+        .image
+        .topic_by_id(row.topic_id)
+        .map(|topic| &topic.name);
+    let evidence = topic.map(|name| Evidence {
+        subject: EventSubject::Topic(name.clone()),
+        text: overflow.to_string(),
+    });
+    let (topic, number) = (topic.map_or("", TopicName::as_str), row.partition_id);
+    let message = format!("reverted the move of {topic}:{number}: {overflow}");
+    Writes {
+        account: Principal::controller(),
+        evidence: Vec::from_iter(evidence),
+        commands: jobs::revert(overflow, row, observe(local, &Snapshot::default())),
+        purpose: Purpose::Revert(job, message),
     }
 }
 

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dmq_metadata::{
-    BrokerId, Command, Confirmation, DropReplicas, FeatureLevel, OPERATIONS_MAX, PartitionKey,
-    reassignment,
+    BrokerId, Command, Confirmation, DropReplicas, OPERATIONS_MAX, PartitionKey, reassignment,
 };
 
 use crate::LocalState;
@@ -31,7 +30,7 @@ impl Removals {
     pub fn step(&mut self, local: LocalState<'_>, heartbeats: &Heartbeats) -> Vec<Command> {
         let LocalState { image, status, .. } = local;
         let before = std::mem::take(&mut self.due);
-        if image.feature_level() < FeatureLevel::CONFIRMED_REMOVALS || status.is_leadership_frozen {
+        if status.is_leadership_frozen {
             return Vec::new();
         }
         let mut confirmations = Vec::new();

@@ -44,13 +44,6 @@ impl Mode {
     fn quarantines(self) -> bool {
         matches!(self, Self::Safe | Self::Act)
     }
-
-    fn required_level(self) -> FeatureLevel {
-        match self {
-            Self::Safe => FeatureLevel::KEPT_LEADERS,
-            Self::Off | Self::Report | Self::Act => FeatureLevel::QUARANTINES,
-        }
-    }
 }
 
 #[derive(Clone, Debug)]
@@ -307,8 +300,8 @@ impl StallDetector {
         } else if seen.age(finding.since) < ISR_LAG_MAX && self.probation.is_throttled(seen, broker)
         {
             Some(Obstacle::Throttled)
-        } else if image.feature_level() < seen.mode.required_level() {
-            Some(Obstacle::FeatureLevel(seen.mode.required_level()))
+        } else if seen.mode == Mode::Safe && image.feature_level() < FeatureLevel::KEPT_LEADERS {
+            Some(Obstacle::FeatureLevel(FeatureLevel::KEPT_LEADERS))
         } else {
             (!seen.mode.quarantines()).then_some(Obstacle::ReportOnly)
         }

@@ -18,7 +18,7 @@ pub(crate) use self::flags::{Flags, PlanFlags, Topics};
 pub(crate) use self::watch::Watch;
 use crate::commands::jobs;
 use crate::connect::Connection;
-use crate::output::{Format, print_stderr, suppress_notice};
+use crate::output::{Format, suppress_notice};
 
 /// One invocation of a command that moves replicas.
 pub(crate) struct Submission<'a> {
@@ -74,12 +74,6 @@ impl<'a> Submission<'a> {
             let job = jobs::submit(connection, &request).await?;
             if let Some(error) = &job.error {
                 bail!("job {}: {error}", job.id);
-            }
-            if !job.durable && !job.state.is_finished() {
-                print_stderr(
-                    "warning: below feature level 8, the job ends if the controller changes. Run \
-                     the same command again to resume it.",
-                );
             }
             return report::detached(&plan, &job, format);
         }

@@ -57,9 +57,7 @@ pub fn why_logs_are_not_compared(
     if !image.serves_kafka() || image.compares_logs() {
         return None;
     }
-    let reason = if image.feature_level() < FeatureLevel::LONGEST_LOG {
-        "that requires feature level 8"
-    } else if connection == ConnectionState::Off {
+    let reason = if connection == ConnectionState::Off {
         "`kafka.brokers.connect` is false"
     } else if image.brokers().all(|it| it.kafka.is_none()) {
         "no Kafka broker is registered"

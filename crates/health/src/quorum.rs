@@ -42,7 +42,6 @@ pub struct QuorumAssessment {
 pub enum MissingVerdict<'a> {
     OutOfService(&'a str),
     NoController,
-    OlderController(NodeId),
     NoRecentReport(NodeId),
 }
 
@@ -133,11 +132,6 @@ pub fn missing(
         }
         MissingVerdict::NoController => finding(format!("node {node} has no controller"))
             .with_advice("check that a majority of the voters is running and reachable"),
-        MissingVerdict::OlderController(controller) => finding(format!(
-            "the controller, node {controller}, runs a release that does not report the health of \
-             the quorum"
-        ))
-        .with_advice("upgrade it"),
         MissingVerdict::NoRecentReport(controller) => finding(format!(
             "node {node} has no recent health report from the controller, node {controller}"
         )),

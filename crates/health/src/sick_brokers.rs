@@ -8,7 +8,7 @@ use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_api::rest::quarantine::{BrokerQuarantine, QuarantineStage};
 use dmq_controller::stalls::{Finding, Obstacle, Symptom};
 use dmq_metadata::quarantine::{self, Origin, Quarantine, Stage};
-use dmq_metadata::{BrokerId, FeatureLevel, Image, PartitionKey, kept_leaders};
+use dmq_metadata::{BrokerId, Image, PartitionKey, kept_leaders};
 
 use crate::wording::Wording;
 
@@ -150,7 +150,6 @@ fn of_suspect(finding: &Finding) -> BrokerProblem {
             "brokers list".to_owned(),
         ),
         Some(Obstacle::Frozen) => ("end the hold first", "kafka status".to_owned()),
-        Some(Obstacle::FeatureLevel(FeatureLevel::QUARANTINES)) => ("repair or stop it", details),
         Some(Obstacle::FeatureLevel(_)) => (
             "it keeps all its partitions, so repair it, finish the upgrade, or preview a manual \
              quarantine",

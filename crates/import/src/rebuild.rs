@@ -36,7 +36,7 @@ pub struct Rebuild<'a> {
     pub from_broker: Option<u32>,
     /// The number that the quorum added to its node IDs.
     pub id_base: Option<i32>,
-    /// The highest feature level of the nodes, if they are older than this release.
+    /// The highest feature level of the nodes, if they run the previous release.
     pub level_max: Option<u32>,
 }
 

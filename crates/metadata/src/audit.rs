@@ -145,7 +145,9 @@ mod tests {
         check(cluster, unfence, &["unfenced broker 2 [2]"]);
         check(cluster, cordon(2, true), &["cordoned broker 2 [0]"]);
         check(cluster, cordon(2, true), &[]);
-        let demote = Command::demote(&cluster.image, BrokerId(2));
+        let demote = Command::DemoteBroker(crate::DemoteBroker {
+            broker_id: BrokerId(2),
+        });
         check(cluster, demote, &["demoted broker 2 [0]"]);
         check(cluster, cordon(2, false), &["uncordoned broker 2 [0]"]);
         cluster.expect(cordon(2, true));

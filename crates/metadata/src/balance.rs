@@ -1,7 +1,6 @@
 //! The preferred and unclean leader elections that the controller runs periodically.
 
 use crate::command::{Election, Operation, UpdateLeader};
-use crate::ids::FeatureLevel;
 use crate::image::Image;
 use crate::kept_leaders;
 use crate::longest_log::{self, LogChoice};
@@ -43,30 +42,18 @@ pub fn elections(image: &Image) -> impl Iterator<Item = Operation> {
 /// unclean elections, so this only finds partitions whose config or replicas changed while they
 /// were offline. A cancelled move, for example, can leave a single replica and no logs to compare.
 pub fn unclean_elections(image: &Image) -> impl Iterator<Item = Operation> {
-    let is_enabled = image.feature_level() >= FeatureLevel::DATA_PROTECTION;
-    let offline = image.offline_partitions().take_while(move |_| is_enabled);
-    offline
+    image
+        .offline_partitions()
         .filter(|row| longest_log::has_fallback(image, row) && !longest_log::applies(image, row))
-        .map(|row| unclean_election(image, row, None))
+        .map(|row| unclean_election(row, None))
 }
 
 /// Builds an unclean election that no client has requested. It takes place only if the partition is
 /// unchanged, because another replica or another eligible set could have another result.
-pub fn unclean_election(
-    image: &Image,
-    partition: &Partition,
-    choice: Option<LogChoice>,
-) -> Operation {
-    let election = match choice {
-        _ if image.feature_level() >= FeatureLevel::AUTOMATIC_ELECTIONS => {
-            Election::Automatic(choice)
-        }
-        Some(choice) => Election::LongestLog(choice),
-        None => Election::Unclean,
-    };
+pub fn unclean_election(partition: &Partition, choice: Option<LogChoice>) -> Operation {
     Operation::UpdateLeader(UpdateLeader {
         partition_epoch: Some(partition.partition_epoch),
-        ..update(partition, election)
+        ..update(partition, Election::Automatic(choice))
     })
 }
 

@@ -12,12 +12,14 @@ pub use self::kafka::{
     confirm_removal, enable, feature, kafka_broker, offline_move, record_gap, restart_kafka_broker,
     serving, serving_at, voter, voters,
 };
+use crate::moves::JobEdit;
 use crate::{
     AlterConfigs, AlterReassignment, Applied, Broker, BrokerEpoch, BrokerId, BrokerIncarnation,
     BrokerSession, ClusterId, Command, ConfigAction, ConfigEdit, ConfigResource, CreateTopic,
-    DeleteTopic, Envelope, FeatureLevel, Fingerprint, Host, Image, IsrMember, LeaderRecovery,
-    LogTime, Outcome, Partition, PartitionId, Principal, RegisterBroker, Reply, RequestId, Topic,
-    TopicConfigs, TopicId, TopicLayout, TopicName, TopicRef, UpdatePartition, WallTime, apply,
+    DeleteTopic, EditMoveJob, Envelope, FeatureLevel, Fingerprint, Host, Image, IsrMember,
+    LeaderRecovery, LogTime, Outcome, Partition, PartitionId, Principal, RegisterBroker, Reply,
+    RequestId, Topic, TopicConfigs, TopicId, TopicLayout, TopicName, TopicRef, Transaction,
+    UpdatePartition, WallTime, apply,
 };
 
 const SEED: u64 = 7;
@@ -317,6 +319,12 @@ pub fn configure(owner: &str, action: ConfigAction, name: &str, value: &str) -> 
 
 pub fn set(owner: &str, name: &str, value: &str) -> Command {
     Command::AlterConfigs(configure(owner, ConfigAction::Set, name, value))
+}
+
+/// Edits a job without changing anything else.
+pub fn edit_job(edit: JobEdit) -> Command {
+    let transaction = Transaction::default();
+    Command::EditMoveJob(Box::new(EditMoveJob { edit, transaction }))
 }
 
 pub fn reassignment(topic: &str, partition: u32, target: &[u32]) -> AlterReassignment {

@@ -116,37 +116,33 @@ wire_list!(DirectoryId);
 impl FeatureLevel {
     /// The level of a new cluster, which accepts only `SET_FEATURE_LEVEL`.
     pub const ZERO: Self = Self(0);
-    /// The lowest quorum feature level that this version supports.
-    pub const MIN: Self = Self(1);
+    /// The lowest level at which a quorum runs. Older data is replayed, and then raised to it.
+    pub const MIN: Self = Self(10);
     /// The highest level that this version supports.
     pub const MAX: Self = Self(11);
     /// The level that adds reassignments, config changes, batches, transactions and controlled
     /// shutdown.
     pub const CONTROLLER_WORK: Self = Self(4);
-    /// The level that adds controller registration.
-    pub const REGISTRATION: Self = Self(5);
     /// The level that adds eligible leader replicas and stricter validation.
     pub const DATA_PROTECTION: Self = Self(6);
     /// The level that stores the holds of Kafka brokers, and checks Kafka's offsets for divergence.
-    pub const STORED_HOLDS: Self = Self(7);
+    pub(crate) const STORED_HOLDS: Self = Self(7);
     /// The level that compares the replicas' logs before an unclean election.
-    pub const LONGEST_LOG: Self = Self(8);
+    pub(crate) const LONGEST_LOG: Self = Self(8);
     /// The level that stores move jobs, and records the configs that they change.
-    pub const MOVE_JOBS: Self = Self(8);
-    /// The level that adds quarantines and demotions.
-    pub const QUARANTINES: Self = Self(8);
+    pub(crate) const MOVE_JOBS: Self = Self(8);
     /// The level that records which directories were served, and what a rebuild has abandoned.
-    pub const LINEAGE: Self = Self(8);
+    pub(crate) const LINEAGE: Self = Self(8);
     /// The level that checks a tiered topic's local retention against the one that it inherits.
-    pub const INHERITED_RETENTION: Self = Self(8);
+    pub(crate) const INHERITED_RETENTION: Self = Self(8);
     /// The level at which an automatic quarantine moves transaction coordinators in a second step.
-    pub const KEPT_COORDINATORS: Self = Self(10);
+    pub(crate) const KEPT_COORDINATORS: Self = Self(10);
     /// The level at which an automatic quarantine can leave a broker the partitions that it leads.
     pub const KEPT_LEADERS: Self = Self(11);
     /// The level that stores the event history.
-    pub const EVENTS: Self = Self(9);
+    pub(crate) const EVENTS: Self = Self(9);
     /// The level at which a changed reassignment of an offline partition keeps every replica.
-    pub const UNCOMPARED_REPLICAS: Self = Self(9);
+    pub(crate) const UNCOMPARED_REPLICAS: Self = Self(9);
     /// The level that records the order in which replicas leave the ISR.
     pub const DEPARTURES: Self = Self(10);
     /// The level that stores bounds on the logs of replicas that are out of sync.
@@ -156,13 +152,13 @@ impl FeatureLevel {
     /// The level that stores whether the controller's connection to the brokers has worked.
     pub const UNLIMITED_WAIT: Self = Self(11);
     /// The level at which a replica is dropped only after one that stays has shown that it is alive.
-    pub const CONFIRMED_REMOVALS: Self = Self(10);
+    pub(crate) const CONFIRMED_REMOVALS: Self = Self(10);
     /// The level that stores which Kafka brokers use a lower `min.insync.replicas` than the cluster.
     pub const BROKER_MIN_ISR: Self = Self(11);
     /// The level at which a cancelled move does not wait for every original replica.
     pub const PROMPT_CANCELS: Self = Self(11);
     /// The level at which `apply` checks that an unclean election needs no request.
-    pub const AUTOMATIC_ELECTIONS: Self = Self(10);
+    pub(crate) const AUTOMATIC_ELECTIONS: Self = Self(10);
     /// The level at which the history records outages and recoveries, and is shared fairly.
     pub const FAIR_HISTORY: Self = Self(10);
     /// The level that records where each Kafka broker last lost a replica.

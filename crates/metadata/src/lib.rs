@@ -45,6 +45,7 @@ mod envelope;
 pub mod events;
 #[cfg(any(test, feature = "fixtures"))]
 pub mod fixtures;
+pub mod floor;
 mod gaps;
 mod group;
 mod hash;

@@ -201,13 +201,6 @@ impl Sessions {
         self.last_seen.get(&broker).is_some_and(|it| it.has_crashed)
     }
 
-    /// Whether this controller has had a heartbeat within half a timeout, and no crash since.
-    pub fn is_responsive(&self, now: u64, broker: BrokerId) -> bool {
-        self.last_seen.get(&broker).is_some_and(|it| {
-            it.intent.is_some() && !it.has_crashed && now.saturating_sub(it.at) <= self.timeout / 2
-        })
-    }
-
     /// Returns the brokers whose heartbeats show that they are still starting, sorted by ID. A Kafka
     /// broker asks to stay fenced until it has recovered its logs.
     pub fn starting(&self, now: u64, runs: &Incarnations) -> Vec<BrokerId> {

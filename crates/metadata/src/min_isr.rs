@@ -19,7 +19,7 @@ use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
 use crate::throttle;
 use crate::topic::{Topic, TopicRef};
-use crate::undo::{Undo, edit, has_records, legacy};
+use crate::undo::{Undo, edit, legacy};
 
 /// Records that a topic's `min.insync.replicas` was lowered for a copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -72,11 +72,8 @@ impl Lowering {
         Some(self.value.max(*running.get(&self.topic)?))
     }
 
-    fn store(self, image: &Image, is_kept: bool) -> Option<Operation> {
-        if has_records(image) {
-            return Some(Undo::MinIsr(self).write(image, Vec::new(), is_kept));
-        }
-        legacy::store(self, is_kept)
+    fn store(self, is_kept: bool) -> Operation {
+        Undo::MinIsr(self).write(Vec::new(), is_kept)
     }
 }
 
@@ -181,11 +178,11 @@ pub(crate) fn check_edit(
     Err(Rejection::new(code, MIN_INSYNC_REPLICAS, value, &rule))
 }
 
-/// Checks a client's edit of a minimum against the copies for which `apply` has no record. From
-/// level 8, the image shows which copies belong to no job, and those are treated as in KRaft.
+/// Checks a client's edit of a minimum against the copies of jobs, for which `apply` may have no
+/// record. The copies of other tools are treated as in KRaft.
 pub(crate) fn admit_edit(image: &Image, alter: &AlterConfigs) -> Result<(), Rejection> {
-    let is_ours = |key| !has_records(image) || image.jobs().running(key).is_some();
-    let moving = image.moving_partitions().filter(|row| is_ours(row.key()));
+    let moving = image.moving_partitions();
+    let moving = moving.filter(|row| image.jobs().running(row.key()).is_some());
     let mut topics: BTreeMap<_, _> = moving.map(|row| (row.topic_id, None)).collect();
     topics.extend(legacy::lowerings(image).map(|it| (it.topic, Some(it))));
     let is_default = alter.resource.scope() == Some(&Scope::Broker(None));
@@ -255,13 +252,13 @@ pub fn due(image: &Image) -> Vec<Transaction> {
     let deleted = unverified_ids(image).filter(|id| image.topic_by_id(*id).is_none());
     let mut due: Vec<Transaction> = deleted
         .map(|id| {
-            let forget = Undo::UnverifiedMinIsr(id).write(image, Vec::new(), false);
+            let forget = Undo::UnverifiedMinIsr(id).write(Vec::new(), false);
             if_unchanged(image, id, [forget])
         })
         .collect();
-    for old in legacy::lowerings(image).filter(|_| has_records(image)) {
+    for old in legacy::lowerings(image) {
         let new = Lowering::recorded(image, old.topic).unwrap_or(old);
-        let convert = [legacy::store(old, false), new.store(image, true)];
+        let convert = [legacy::delete(old), Some(new.store(true))];
         due.push(if_unchanged(
             image,
             old.topic,
@@ -276,7 +273,7 @@ pub fn due(image: &Image) -> Vec<Transaction> {
     let revise = |lowering: Lowering| {
         let topic = image.topic_by_id(lowering.topic);
         // A new lowering of the topic may reuse the row, and must not lose it.
-        let forget = if_unchanged(image, lowering.topic, lowering.store(image, false));
+        let forget = if_unchanged(image, lowering.topic, [lowering.store(false)]);
         let Some(topic) = topic else {
             return Some(forget);
         };
@@ -303,13 +300,7 @@ fn change(image: &Image, topic: &Topic, old: Option<&Lowering>, floor: Option<u3
         value: floor.unwrap_or_else(|| image.min_insync_replicas(topic.id)),
     };
     let edits = vec![edit(MIN_INSYNC_REPLICAS, floor.or(previous))];
-    let mut then = vec![Undo::MinIsr(new).write(image, edits, true)];
-    if !has_records(image) {
-        let outdated = old.filter(|old| old.previous != previous);
-        then.extend(outdated.and_then(|old| legacy::store(*old, false)));
-        then.extend(legacy::store(new, true));
-    }
-    if_unchanged(image, topic.id, then)
+    if_unchanged(image, topic.id, [Undo::MinIsr(new).write(edits, true)])
 }
 
 /// Makes the operations conditional on the topic's current minimum, unless the topic is gone.

@@ -142,7 +142,7 @@ impl MoveJob {
 
 impl Progress {
     /// Sets aside the moves that another job has redirected, so a goal plans again and a file fails.
-    pub fn lose(&mut self, count: usize, to: JobId) {
+    fn lose(&mut self, count: usize, to: JobId) {
         self.rejected += count as u64;
         self.fruitless_plans = 0;
         self.failures.push(format!(

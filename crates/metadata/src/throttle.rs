@@ -16,11 +16,11 @@ pub use self::limits::Limits;
 use crate::command::Operation;
 use crate::ids::{BrokerId, PartitionId, TopicId};
 use crate::image::Image;
-use crate::moves::{JobState, Jobs, Move, MoveJob};
+use crate::moves::{JobState, Move, MoveJob};
 use crate::partition::PartitionKey;
 use crate::scope::Scope;
 use crate::topic::Topic;
-use crate::undo::{Undo, edit, has_records, legacy};
+use crate::undo::{Undo, edit, legacy};
 
 /// A topic's configs for the replicas that are throttled as leaders and as followers.
 pub const LISTS: [&str; 2] = [
@@ -35,12 +35,13 @@ pub const RATES: [&str; 2] = [
 /// The most operations in one step of a repair, clean-up or conversion.
 pub const STEP_MAX: usize = 250;
 
+const SIDES: [Side; 2] = [Side::Leader, Side::Follower];
 /// Kafka's default rate.
 const NO_LIMIT: u64 = i64::MAX.unsigned_abs();
 
 /// Pairs of a partition and a broker.
 pub(crate) type Pairs = BTreeSet<(u32, u32)>;
-pub(crate) type ListsByTopic = BTreeMap<TopicId, [Pairs; 2]>;
+type ListsByTopic = BTreeMap<TopicId, [Pairs; 2]>;
 
 /// Returns the shared rate, if one is in effect.
 pub fn rate(image: &Image) -> Option<u64> {
@@ -100,15 +101,13 @@ impl Side {
 pub fn replace_rate(image: &Image, rate: u64) -> Vec<Operation> {
     let own = Throttles::of(image);
     let others = own.rates.iter().filter(|(_, it)| it[0] != Some(rate));
-    others
-        .map(|(id, _)| own.set_rate(*id, Some(rate)))
-        .collect()
+    others.map(|(id, _)| set_rate(*id, Some(rate))).collect()
 }
 
 /// Returns the next step in removing what no copy needs. If the rate of a job that is `ending`
 /// would remain, it gives way to the lowest rate of the other jobs.
-pub fn release(image: &Image, jobs: &Jobs, ending: Option<&MoveJob>) -> Vec<Operation> {
-    let own = Throttles::of(image);
+pub fn release(image: &Image, ending: Option<&MoveJob>) -> Vec<Operation> {
+    let (own, jobs) = (Throttles::of(image), image.jobs());
     let others = || (jobs.unfinished()).filter(|job| ending.is_none_or(|it| it.id != job.id));
     let operations = own.prune(&own_lists(image), others().any(holds_rate));
     // Two jobs that end together would otherwise hand the rate back and forth.
@@ -122,23 +121,28 @@ pub fn release(image: &Image, jobs: &Jobs, ending: Option<&MoveJob>) -> Vec<Oper
     operations
 }
 
-/// Records marked values, and removes recorded ones that no copy needs. It scans no topics, so it
-/// can run often.
-pub(crate) fn due(image: &Image, jobs: &Jobs) -> Vec<Operation> {
-    if !has_records(image) {
-        return Vec::new();
-    }
-    let own = Throttles::of(image);
-    if !own.has_marks {
-        let lists = lists_among(image, recorded_topics(image));
-        return own.prune(&lists, jobs.unfinished().any(holds_rate));
-    }
-    let mut topics: BTreeSet<_> = image.moving_partitions().map(|it| it.topic_id).collect();
-    topics.retain(|id| image.topic_by_id(*id).is_some_and(|it| has_lists(it)));
-    (topics.into_iter().map(Undo::ThrottledReplicas))
-        .chain(own.rates.keys().copied().map(Undo::ThrottledRate))
-        .filter(|undo| undo.stored(image).is_none() && !is_foreign(image, *undo))
-        .map(|undo| undo.write(image, Vec::new(), true))
+/// Removes the recorded values that no copy needs. It scans no topics, so it can run often.
+pub(crate) fn due(image: &Image) -> Vec<Operation> {
+    let lists = lists_among(image, recorded_topics(image));
+    Throttles::of(image).prune(&lists, image.jobs().unfinished().any(holds_rate))
+}
+
+/// Returns the next step in replacing the marks of an older release with records.
+pub(crate) fn convert_marks(image: &Image) -> Vec<Operation> {
+    let is_marked = |id: TopicId| {
+        let lists = SIDES
+            .iter()
+            .filter_map(|side| parse_list(side.list(image, id)));
+        lists.flatten().any(|pair| pair.0 == legacy::MARKER)
+    };
+    let lists = own_lists(image)
+        .into_iter()
+        .filter(|(id, _)| is_marked(*id));
+    let rates = Throttles::of(image).rates.into_iter();
+    let rates = rates.filter(|(_, rates)| legacy::is_marked(*rates));
+    lists
+        .map(|(id, lists)| set_lists(id, &lists))
+        .chain(rates.map(|(id, [leader, _])| set_rate(id, leader)))
         .take(STEP_MAX)
         .collect()
 }
@@ -181,24 +185,18 @@ fn holds_rate(job: &MoveJob) -> bool {
     needs_it && !job.is_stale && job.spec.throttle.is_some()
 }
 
-/// Our rates, and the form in which values are written.
+/// Our rates.
 struct Throttles<'a> {
     image: &'a Image,
     rates: BTreeMap<BrokerId, [Option<u64>; 2]>,
-    /// A throttle that has marks keeps them, because `dmqctl` 0.3.0 may be using it.
-    has_marks: bool,
 }
 
 impl<'a> Throttles<'a> {
     fn of(image: &'a Image) -> Self {
         let brokers = throttled_brokers(image).into_iter();
         let rates = brokers.filter_map(|id| Some((id, rates_of(image, id)?)));
-        let rates: BTreeMap<_, _> = rates.collect();
-        Self {
-            image,
-            has_marks: !has_records(image) || rates.values().copied().any(legacy::is_marked),
-            rates,
-        }
+        let rates = rates.collect();
+        Self { image, rates }
     }
 
     fn rate(&self) -> Option<u64> {
@@ -212,30 +210,27 @@ impl<'a> Throttles<'a> {
             let is_unused = kept.iter().all(Pairs::is_empty);
             keeps_rate |= !is_unused;
             if is_unused || kept != *lists {
-                operations.push(self.set_lists(*id, &kept));
+                operations.push(set_lists(*id, &kept));
             }
         }
         if !keeps_rate {
-            operations.extend(self.rates.keys().map(|id| self.set_rate(*id, None)));
+            operations.extend(self.rates.keys().map(|id| set_rate(*id, None)));
         }
         operations.truncate(STEP_MAX);
         operations
     }
+}
 
-    fn set_rate(&self, id: BrokerId, rate: Option<u64>) -> Operation {
-        let follower = rate.map(|rate| rate.saturating_add(self.has_marks.into()));
-        let edits = vec![edit(RATES[0], rate), edit(RATES[1], follower)];
-        Undo::ThrottledRate(id).write(self.image, edits, rate.is_some())
-    }
+fn set_rate(id: BrokerId, rate: Option<u64>) -> Operation {
+    let edits = RATES.map(|name| edit(name, rate));
+    Undo::ThrottledRate(id).write(edits.into(), rate.is_some())
+}
 
-    fn set_lists(&self, id: TopicId, lists: &[Pairs; 2]) -> Operation {
-        let is_kept = !lists.iter().all(Pairs::is_empty);
-        let edits = LISTS.iter().zip(lists).map(|(name, list)| {
-            let text = format_list(list, self.has_marks);
-            edit(name, (is_kept && !text.is_empty()).then_some(text))
-        });
-        Undo::ThrottledReplicas(id).write(self.image, edits.collect(), is_kept)
-    }
+fn set_lists(id: TopicId, lists: &[Pairs; 2]) -> Operation {
+    let edits = LISTS.iter().zip(lists);
+    let edits = edits.map(|(name, list)| edit(name, (!list.is_empty()).then(|| format_list(list))));
+    let is_kept = !lists.iter().all(Pairs::is_empty);
+    Undo::ThrottledReplicas(id).write(edits.collect(), is_kept)
 }
 
 /// Returns the replicas that the moves add, by topic.
@@ -314,7 +309,7 @@ fn throttled_brokers(image: &Image) -> BTreeSet<BrokerId> {
     set.chain(recorded).collect()
 }
 
-pub(crate) fn own_lists(image: &Image) -> ListsByTopic {
+fn own_lists(image: &Image) -> ListsByTopic {
     lists_among(image, throttled_topics(image).chain(recorded_topics(image)))
 }
 
@@ -331,7 +326,8 @@ fn lists_of(image: &Image, id: TopicId) -> Option<[Pairs; 2]> {
         let mut pairs = parse_list(list)?;
         pairs.retain(|it| it.0 != legacy::MARKER);
         let is_recorded = || Undo::ThrottledReplicas(id).stored(image).is_some();
-        (list.is_empty() || is_recorded() || format_list(&pairs, true) == list).then_some(pairs)
+        let is_marked = || format_list(pairs.iter().chain([&legacy::mark(&pairs)])) == list;
+        (list.is_empty() || is_recorded() || is_marked()).then_some(pairs)
     });
     Some([leaders?, followers?])
 }
@@ -344,11 +340,11 @@ fn parse_list(list: &str) -> Option<Pairs> {
     list.split_terminator(',').map(pair).collect()
 }
 
-fn format_list(pairs: &Pairs, is_marked: bool) -> String {
-    let mark = is_marked.then(|| legacy::mark(pairs));
-    let all = pairs.iter().chain(&mark);
-    let all: Vec<String> = all.map(|(number, id)| format!("{number}:{id}")).collect();
-    all.join(",")
+fn format_list<'a>(pairs: impl IntoIterator<Item = &'a (u32, u32)>) -> String {
+    let entries = pairs
+        .into_iter()
+        .map(|(number, id)| format!("{number}:{id}"));
+    entries.collect::<Vec<_>>().join(",")
 }
 
 /// Returns the broker's rates, or `None` if they are a user's.

@@ -1,31 +1,23 @@
 //! Records the configs that the controller has changed for replica moves, and reconciles them with
 //! the copies in progress. Jobs share topics and brokers, so the records belong to the cluster.
 //!
-//! The rules are in [`min_isr`] and [`throttle`]. Records need level 8, and `legacy` has the forms
-//! that are used below it.
+//! The rules are in [`min_isr`] and [`throttle`].
 
 pub(crate) mod legacy;
-
-use std::time::Duration;
 
 use crate::changes::Change;
 use crate::command::{
     AlterConfigs, ConfigAction, ConfigEdit, ConfigResource, Operation, OverrideConfigs, Transaction,
 };
-use crate::ids::{BrokerId, FeatureLevel, TopicId};
+use crate::ids::{BrokerId, TopicId};
 use crate::image::Image;
 use crate::min_isr::{self, Lowering};
-use crate::moves::Jobs;
 use crate::property::Property;
 use crate::rejection::Rejection;
 use crate::scope::Scope;
 use crate::throttle::{self, LISTS, RATES};
 use crate::topic::TopicRef;
 use crate::wire::{DecodeError, Wire, malformed, message, present};
-
-/// How long marked throttles must stay unchanged before the unneeded ones are removed. `dmqctl`
-/// 0.3.0 sets its throttle before it starts a wave, and looks for it when it resumes.
-pub const GRACE_PERIOD: Duration = Duration::from_mins(10);
 
 /// Something that must be restored after a move. It is a property in [`Scope::Undo`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,23 +84,14 @@ impl Undo {
         }
     }
 
-    /// Returns the operation that makes the edits, and from level 8 keeps or deletes this record.
-    pub(crate) fn write(self, image: &Image, edits: Vec<ConfigEdit>, is_kept: bool) -> Operation {
-        let write = OverrideConfigs {
+    /// Returns the operation that makes the edits, and keeps or deletes this record.
+    pub(crate) fn write(self, edits: Vec<ConfigEdit>, is_kept: bool) -> Operation {
+        Operation::OverrideConfigs(OverrideConfigs {
             undo: self,
             edits,
             is_kept,
-        };
-        if has_records(image) {
-            Operation::OverrideConfigs(write)
-        } else {
-            Operation::AlterConfigs(write.alter())
-        }
+        })
     }
-}
-
-pub(crate) fn has_records(image: &Image) -> bool {
-    image.feature_level() >= FeatureLevel::MOVE_JOBS
 }
 
 /// Sets a config, or deletes it if there is no value.
@@ -158,24 +141,23 @@ pub(crate) fn disown(image: &Image, alter: &AlterConfigs) -> Result<Vec<Change>,
     Ok(keys.map(Change::DeleteProperty).collect())
 }
 
-/// Restores what no copy needs any more, and converts the forms of earlier levels.
+/// Restores what no copy needs any more, and converts the forms of older releases.
 #[derive(Clone, Debug, Default)]
 pub struct Reconciler {
-    next_sweep: Duration,
-    /// Our throttled replicas at the last sweep.
-    lists: Option<throttle::ListsByTopic>,
+    /// Finding marked throttles takes a scan of all topics, so it stops once there are none.
+    has_converted_marks: bool,
 }
 
 impl Reconciler {
-    /// Returns the writes that are due, which are independent of each other. `now` is monotonic.
-    pub fn due(&mut self, image: &Image, jobs: &Jobs, now: Duration) -> Vec<Transaction> {
-        let mut then = throttle::due(image, jobs);
-        if then.is_empty() && now >= self.next_sweep {
-            let lists = Some(throttle::own_lists(image));
-            if lists == self.lists {
-                then = throttle::release(image, jobs, None);
-            }
-            (self.lists, self.next_sweep) = (lists, now + GRACE_PERIOD);
+    /// Returns the writes that are due, which are independent of each other.
+    pub fn due(&mut self, image: &Image) -> Vec<Transaction> {
+        let mut then = Vec::new();
+        if !self.has_converted_marks {
+            then = throttle::convert_marks(image);
+            self.has_converted_marks = then.is_empty();
+        }
+        if self.has_converted_marks {
+            then = throttle::due(image);
         }
         let mut due = min_isr::due(image);
         if !then.is_empty() {

@@ -7,7 +7,7 @@ mod planner;
 
 use std::sync::Arc;
 
-use dmq_metadata::moves::{CheckKind, Goal, GoalKind, Jobs, Limits, Move, MoveJob};
+use dmq_metadata::moves::{CheckKind, Goal, GoalKind, Limits, Move, MoveJob};
 use dmq_metadata::{BrokerId, Image, Partition, Rejection, throttle};
 
 pub use self::input::resolve_file;
@@ -116,11 +116,10 @@ impl Assessment {
 /// because the plan would replace its moves.
 pub fn assess(
     image: &Image,
-    jobs: &Jobs,
     sizes: &Snapshot,
     request: &PlanRequest,
 ) -> Result<Assessment, Rejection> {
-    let mut planner = Planner::new(image, jobs, sizes, request)?;
+    let mut planner = Planner::new(image, sizes, request)?;
     let plan = planner.plan()?;
     let mut assessment = planner.describe(plan);
     if request.goal.kind == GoalKind::File {
@@ -133,7 +132,7 @@ pub fn assess(
     if request.is_first {
         let choice = throttle::Choice::new(request.throttle, request.no_throttle);
         let (goal, moves) = (&request.goal, assessment.job_moves());
-        let resolved = throttle::resolve(image, jobs, choice, goal, &moves, request.show_rate)?;
+        let resolved = throttle::resolve(image, choice, goal, &moves, request.show_rate)?;
         assessment.throttle = resolved.rate;
         assessment.notes.extend(resolved.note);
         assessment

@@ -1,8 +1,4 @@
 //! Decides what a move job does next. See `docs/development/move-jobs.md`.
-//!
-//! Below feature level 8, a write's transaction may take effect while its edit is lost. A step must
-//! therefore be able to work out from the image what the previous one did. What the image cannot
-//! show, such as who reverted a copy, is recorded beforehand.
 
 pub(crate) mod draft;
 mod finish;
@@ -12,7 +8,7 @@ mod wave;
 
 use std::fmt;
 
-use dmq_metadata::moves::{GoalKind, JobId, JobState, Jobs, MoveJob};
+use dmq_metadata::moves::{GoalKind, JobId, JobState, MoveJob};
 use dmq_metadata::{BrokerId, Command, Image, LogTime};
 
 use self::draft::Draft;
@@ -30,8 +26,6 @@ const BACKOFF_MS: u64 = DELETE_DELAY.as_secs() * 1_500;
 #[derive(Clone, Copy)]
 pub struct Observed<'a> {
     pub image: &'a Image,
-    /// The image's jobs, or those in memory below level 8.
-    pub jobs: &'a Jobs,
     pub sizes: &'a Snapshot,
     /// The controller's log time, which advances between entries too.
     pub now: LogTime,

@@ -138,9 +138,13 @@ impl Status {
         self.role == Role::Leader
     }
 
-    /// Whether this member leads, has applied the entries of all earlier terms, and is not stopping.
+    /// Whether this member leads, has applied the entries of all earlier terms, has reached a
+    /// supported feature level, and is not stopping.
     pub fn is_caught_up_leader(&self) -> bool {
-        self.is_leader() && self.applied.term == self.term && !self.stopping
+        self.is_leader()
+            && self.applied.term == self.term
+            && self.feature_level >= FeatureLevel::MIN
+            && !self.stopping
     }
 
     /// Returns why this member serves no metadata, if it no longer follows the quorum's log.

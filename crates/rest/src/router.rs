@@ -24,7 +24,7 @@ use crate::http::{controller_port, sized};
 use crate::openapi::{Description, describe_errors, describe_event_streams, name_variants};
 use crate::routes::{
     batch, broker_health, broker_probes, brokers, changes, cluster, cluster_health, configs,
-    controller, events, features, health, history, jobs, kafka, legacy, load, log_ends, membership,
+    controller, events, features, health, history, jobs, kafka, load, log_ends, membership,
     partitions, plans, probes, progress, quarantine, quorum, quorum_health, sizes, snapshots,
     summary, topics, transaction, ui,
 };
@@ -158,7 +158,6 @@ fn metadata_routes() -> Vec<Routes> {
         cluster_health::routes(),
         quorum::routes(),
         quorum_health::routes(),
-        legacy::routes(),
         snapshots::routes(),
         membership::routes(),
         events::routes(),

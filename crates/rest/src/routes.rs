@@ -20,7 +20,6 @@ pub(crate) mod health;
 pub(crate) mod history;
 pub(crate) mod jobs;
 pub(crate) mod kafka;
-pub(crate) mod legacy;
 pub(crate) mod load;
 pub(crate) mod log_ends;
 pub(crate) mod membership;

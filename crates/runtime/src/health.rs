@@ -5,7 +5,6 @@
 //! which works wherever the quorum does, whatever the accounts, TLS and routing of the REST ports.
 
 mod assessment;
-pub(crate) mod legacy;
 mod lost_members;
 mod report;
 
@@ -14,26 +13,23 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use dmq_api::peer::{HealthRequest, MemberDetails};
-use dmq_api::rest::health::{ExplainedEvents, QuorumHealth};
+use dmq_api::rest::health::QuorumHealth;
 use dmq_api::rest::quorum::DiskResponse;
 pub use dmq_controller::stalls::{Finding, Obstacle, Symptom};
 use dmq_health::OpenPort;
 use dmq_health::quorum::{MissingVerdict, QuorumAssessment};
 use dmq_health::tokens::BrokerKeys;
 use dmq_kafka::auth::ANONYMOUS;
-use dmq_metadata::events::EntryActions;
 use dmq_metadata::quarantine::Stage;
 use dmq_metadata::{BrokerId, LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
 use dmq_settings::quorum::{MemberState, disk_percent_used};
 use tokio::sync::watch;
 
-use self::legacy::Recorder;
 use self::lost_members::LostMembers;
 pub use self::report::{BrokerAddress, ControllerReport, SelfReport};
 use crate::config::Config;
 use crate::handle::Handle;
-use crate::ids::now;
 use crate::peer::{Connection, Links, LocalPeer};
 use crate::status::{PublishedStatus, member_state};
 use crate::tls::NodeTls;
@@ -76,15 +72,13 @@ struct Observations {
     details: BTreeMap<MemberId, (SelfReport, Instant)>,
     polled: Option<PollResult>,
     members: LostMembers,
-    events: Recorder,
 }
 
 /// The result of the last poll that the controller responded to.
 #[derive(Debug)]
 struct PollResult {
     controller: MemberId,
-    /// `None` if the controller's release gives no verdict.
-    assessment: Option<QuorumAssessment>,
+    assessment: QuorumAssessment,
     asked_at: Instant,
 }
 
@@ -164,21 +158,6 @@ impl Health {
         status.is_leader() && status.configuration.1.voters.iter().any(is_awaited)
     }
 
-    pub fn events(&self) -> ExplainedEvents {
-        self.observations().events.history()
-    }
-
-    /// Adds the health events of an entry that this node has just applied. It runs on the applier,
-    /// and so must not log.
-    pub fn observe(&self, entry: &EntryActions) {
-        let time = Some(entry.time.0).filter(|time| *time > 0);
-        let time = time.unwrap_or_else(|| now().0);
-        let mut observations = self.observations();
-        for action in &entry.actions {
-            observations.events.observe(action, time);
-        }
-    }
-
     /// Returns the node IDs of the members that are lost.
     pub(crate) fn lost_members(&self) -> BTreeSet<u32> {
         self.observations().members.lost.clone()
@@ -244,11 +223,10 @@ impl Observations {
         let is_valid = |it: &&PollResult| it.controller == controller && is_recent(it.asked_at);
         let polled = self.polled.as_ref().filter(is_valid);
         match polled.map(|polled| polled.assessment.clone()) {
-            Some(Some(mut assessment)) => {
+            Some(mut assessment) => {
                 assessment.verdict.node_id = status.node().0;
                 assessment
             }
-            Some(None) => missing(MissingVerdict::OlderController(controller.node)),
             None => missing(MissingVerdict::NoRecentReport(controller.node)),
         }
     }
@@ -262,7 +240,7 @@ pub(crate) fn stage_name(stage: Option<Stage>) -> &'static str {
     }
 }
 
-/// Polls the controller and records lost and returning members, until the node exits.
+/// Polls the controller and tracks which members are lost, until the node exits.
 pub async fn watch_members(
     health: Arc<Health>,
     handle: Handle,
@@ -279,14 +257,12 @@ pub async fn watch_members(
             && let Some(connection) = links.connection(controller)
             && let Ok(report) = poll(connection, &own, details).await
         {
-            let mut observations = health.observations();
-            let assessment = report.map(|report| {
-                health
-                    .broker_addresses
-                    .send_replace(report.broker_addresses);
-                QuorumAssessment::reported(report.verdict, report.findings, report.warnings)
-            });
-            observations.polled = Some(PollResult {
+            health
+                .broker_addresses
+                .send_replace(report.broker_addresses);
+            let assessment =
+                QuorumAssessment::reported(report.verdict, report.findings, report.warnings);
+            health.observations().polled = Some(PollResult {
                 controller,
                 assessment,
                 asked_at,
@@ -294,19 +270,15 @@ pub async fn watch_members(
         }
         let status = handle.status();
         let verdict = health.verdict(&status, &tls);
-        let mut observations = health.observations();
-        for change in observations.members.observe(&verdict) {
-            observations.events.observe_member(change, now().0);
-        }
+        health.observations().members.observe(&verdict);
     }
 }
 
-/// Returns `None` if the controller's release gives no report.
 async fn poll(
     connection: Connection,
     own: &LocalPeer,
     report: SelfReport,
-) -> Result<Option<ControllerReport>, Box<dyn std::error::Error + Send + Sync>> {
+) -> Result<ControllerReport, Box<dyn std::error::Error + Send + Sync>> {
     let metadata = report.metadata();
     let request = HealthRequest {
         address: Some(own.address(connection.member)),
@@ -315,8 +287,7 @@ async fn poll(
     let request = tonic::Request::from_parts(metadata, tonic::Extensions::new(), request);
     let mut client = connection.membership();
     match tokio::time::timeout(AGE_MAX, client.health(request)).await? {
-        Ok(reply) => Ok(Some(serde_json::from_str(&reply.get_ref().verdict)?)),
-        Err(error) if error.code() == tonic::Code::Unimplemented => Ok(None),
+        Ok(reply) => Ok(serde_json::from_str(&reply.get_ref().verdict)?),
         Err(error) => {
             tracing::debug!(%error, "failed to get the controller's health report");
             Err(error.into())
@@ -342,7 +313,7 @@ mod tests {
         published
     }
 
-    fn polled(assessment: Option<QuorumAssessment>, asked_at: Instant) -> Observations {
+    fn polled(assessment: QuorumAssessment, asked_at: Instant) -> Observations {
         Observations {
             polled: Some(PollResult {
                 controller: member(1),
@@ -357,7 +328,7 @@ mod tests {
     fn follower_relays_only_a_recent_verdict_of_its_current_controller() {
         let now = Instant::now();
         let healthy = assessment::assess(&controller(3), &BTreeMap::new());
-        let observations = polled(Some(healthy.clone()), now);
+        let observations = polled(healthy.clone(), now);
         let ask = |status: &PublishedStatus, age: Duration| {
             observations
                 .assess(status, SelfReport::default(), now + age)
@@ -407,16 +378,6 @@ mod tests {
             let got = QuorumAssessment::reported(got.verdict, got.findings, got.warnings);
             assert_eq!(got.findings, sent.findings);
         }
-    }
-
-    #[test]
-    fn follower_of_an_older_controller_asks_for_an_upgrade() {
-        let now = Instant::now();
-        let got = polled(None, now)
-            .assess(&follower(Some(1)), SelfReport::default(), now)
-            .verdict;
-        assert_eq!(got.status, QuorumStatus::Unknown);
-        assert!(got.problems[0].contains("upgrade it"), "{got:?}");
     }
 
     #[test]

@@ -32,6 +32,9 @@ pub(crate) struct ServedMetadata {
     log: Vec<String>,
     /// The values in the snapshot that a new broker gets.
     snapshot: Vec<String>,
+    /// Whether its throttles have marks, which the leader removes.
+    #[serde(skip)]
+    has_marks: bool,
 }
 
 impl ServedMetadata {
@@ -45,6 +48,7 @@ impl ServedMetadata {
             last_epoch: start.last_epoch,
             log: log(quorum, start).await?,
             snapshot: snapshot(quorum).await?,
+            has_marks: false,
         };
         let text = serde_json::to_string_pretty(&served)? + "\n";
         Ok(fs::write(release.golden(FILE), text)?)
@@ -52,7 +56,9 @@ impl ServedMetadata {
 
     pub(crate) fn by(release: Release) -> anyhow::Result<Self> {
         let text = fs::read_to_string(release.golden(FILE))?;
-        Ok(serde_json::from_str(&text)?)
+        let mut served: Self = serde_json::from_str(&text)?;
+        served.has_marks = release == Release(4);
+        Ok(served)
     }
 
     /// Checks a quorum that has opened the release's data directories.
@@ -67,6 +73,7 @@ impl ServedMetadata {
         let mut snapshots = [snapshot(quorum).await?, self.snapshot.clone()];
         for values in &mut snapshots {
             values.retain(|value| !value.contains(&hex::encode(super::moves::LEADER_LIST)));
+            values.retain(|value| !self.is_converted(value));
         }
         assert_eq!(snapshots[0], snapshots[1]);
         Ok(())
@@ -74,13 +81,19 @@ impl ServedMetadata {
 
     /// Checks a quorum that was restored from the release's backup, which raises the epochs of the
     /// partitions.
-    pub(crate) async fn check_restored(mut self, quorum: &mut Quorum) -> anyhow::Result<()> {
+    pub(crate) async fn check_restored(&self, quorum: &mut Quorum) -> anyhow::Result<()> {
         let mut now = snapshot(quorum).await?;
         assert_eq!(now.len(), self.snapshot.len());
-        now.retain(|value| !value.starts_with(PARTITION));
-        self.snapshot.retain(|value| !value.starts_with(PARTITION));
-        assert_eq!(now, self.snapshot);
+        let is_kept = |value: &String| !value.starts_with(PARTITION) && !self.is_converted(value);
+        let mut before = self.snapshot.clone();
+        now.retain(is_kept);
+        before.retain(is_kept);
+        assert_eq!(now, before);
         Ok(())
+    }
+
+    fn is_converted(&self, value: &str) -> bool {
+        self.has_marks && value.contains(&hex::encode("replication.throttled"))
     }
 }
 

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use dmq_api::rest::plans::ThrottlesResponse;
 use dmq_harness::local::{Process, Quorum, Rest, report_in_sync, wait_until};
 use dmq_harness::terminal::Shell;
+use dmq_metadata::FeatureLevel;
 use serde_json::{Value, json};
 
 use super::read;
@@ -81,6 +82,26 @@ impl Move {
     }
 }
 
+/// Returns a config value without the marks by which release 4 recognised its own throttles.
+pub(super) fn unmarked(value: &str) -> String {
+    match value.split_once(",2147483647:") {
+        Some((list, _checksum)) => list.to_owned(),
+        None if value.parse() == Ok(RATE + 1) => RATE.to_string(),
+        None => value.to_owned(),
+    }
+}
+
+/// Waits until the leader has raised the level, and no throttle has a mark.
+pub(super) async fn converted(rest: &Rest) -> anyhow::Result<()> {
+    wait_until("the older data is converted", async || {
+        let is_raised = read(rest, "/features").await?["featureLevel"] == FeatureLevel::MIN.0;
+        let brokers = throttles(rest).await?.brokers;
+        let is_marked = brokers.iter().any(|it| it.follower_rate == Some(RATE + 1));
+        Ok((is_raised && !is_marked).then_some(()))
+    })
+    .await
+}
+
 /// Checks that the moves are running and throttled, and that their minimums are lowered.
 pub(crate) async fn check_running(rest: &Rest) -> anyhow::Result<()> {
     let throttles = throttles(rest).await?;
@@ -99,9 +120,7 @@ pub(crate) async fn check_running(rest: &Rest) -> anyhow::Result<()> {
     let broker = throttles.brokers.iter().find(|it| it.id == DESTINATION);
     let broker = broker.context("the destination is not throttled")?;
     assert_eq!(broker.leader_rate, Some(RATE));
-    // Release 4 marks a throttle as its own with one additional byte per second.
-    let rates = [Some(RATE), Some(RATE + 1)];
-    assert!(rates.contains(&broker.follower_rate), "{broker:?}");
+    assert_eq!(broker.follower_rate, Some(RATE));
     Ok(())
 }
 

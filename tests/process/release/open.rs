@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::ensure;
 use dmq_harness::local::{Postgres, Quorum, QuorumOptions, Rest, check_rows, server_binary};
+use dmq_metadata::FeatureLevel;
 use serde_json::{Value, json};
 
 use super::kafka::ServedMetadata;
@@ -107,10 +108,9 @@ async fn restore(release: Release) -> anyhow::Result<()> {
     quorum.controller().await?;
     let rest = quorum.rest(1)?;
 
-    let (before, now) = (
-        release.recorded_responses()?,
-        release.responses(&rest).await?,
-    );
+    let before = raised(&release.recorded_responses()?);
+    moves::converted(&rest).await?;
+    let now = release.responses(&rest).await?;
     // A restore raises the epochs, so that none is ever reused.
     let rows = without(&before[SNAPSHOT], &["leaderEpoch", "partitionEpoch"]);
     let restored = &now[SNAPSHOT];
@@ -167,7 +167,11 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     quorum.start_all()?;
     let controller = quorum.controller().await?;
     let rest = quorum.rest(controller)?;
-    let before = without(&release.recorded_responses()?, &[moves::LEADER_LIST]);
+    let before = without(
+        &raised(&release.recorded_responses()?),
+        &[moves::LEADER_LIST],
+    );
+    moves::converted(&rest).await?;
     let now = release.responses(&rest).await?;
     if release.has_level_9() {
         events::check_kept(&before["events"], &now["events"])?;
@@ -231,6 +235,20 @@ async fn check_session(rest: &Rest, broker: &Value) -> anyhow::Result<()> {
         .success()?;
     ensure!(response.json["isFenced"] == false, "{}", response.text);
     Ok(())
+}
+
+/// Returns the responses as they are once the leader has raised the level and converted the throttles.
+fn raised(value: &Value) -> Value {
+    let field = |(name, value): (&String, &Value)| match name.as_str() {
+        "featureLevel" => (name.clone(), json!(FeatureLevel::MIN.0)),
+        _ => (name.clone(), raised(value)),
+    };
+    match value {
+        Value::Object(fields) => fields.iter().map(field).collect(),
+        Value::Array(items) => items.iter().map(raised).collect(),
+        Value::String(text) => json!(moves::unmarked(text)),
+        other => other.clone(),
+    }
 }
 
 /// Strips the fields with these names, at any depth.

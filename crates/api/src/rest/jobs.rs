@@ -110,7 +110,7 @@ pub struct Job {
     pub state: JobState,
     /// Whether a restore or recovery has paused it.
     pub stale: bool,
-    /// Whether it survives a change of controller, which needs feature level 8.
+    /// Whether it survives a change of controller. Every job does.
     pub durable: bool,
     /// The quorum's current incarnation.
     pub incarnation: String,
@@ -160,19 +160,6 @@ pub struct JobWait {
     pub message: String,
     /// What to do if the wait lasts.
     pub remedy: Option<String>,
-}
-
-/// A job has failed, or a copy was reverted before it filled a disk.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-#[non_exhaustive]
-pub struct MoveEvent {
-    /// When it happened, in Unix milliseconds.
-    pub timestamp: i64,
-    /// Null for a reassignment that no job runs.
-    pub job_id: Option<u64>,
-    /// What happened, and why.
-    pub message: String,
 }
 
 /// Response to `DELETE /reassignments/throttles`.

@@ -107,7 +107,7 @@ impl Elector {
             let winner = choice.map(|choice| choice.broker);
             gaps.extend(self.ends.new_gaps(image, partition, winner));
             if choice.is_some() {
-                elections.push(balance::unclean_election(image, partition, choice));
+                elections.push(balance::unclean_election(partition, choice));
             }
         }
         (gaps, elections)

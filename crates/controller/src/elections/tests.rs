@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dmq_ids::Rng;
-use dmq_metadata::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
+use dmq_metadata::RejectionCode::EligibleLeadersNotAvailable;
 use dmq_metadata::events::EventKind;
 use dmq_metadata::fixtures::{
     Cluster, assigned, brokers, by_name, kafka_broker, reassign, serving_at, set,
@@ -517,20 +517,21 @@ fn offline_move_waits_for_the_replicas_that_are_absent() {
 }
 
 #[test]
-fn cancelled_move_that_leaves_nothing_to_compare_elects_the_last_leader() {
-    let mut scene = Scene::at(FeatureLevel::LONGEST_LOG);
+fn cancelled_move_that_an_older_release_left_without_a_leader_elects_the_last_one() {
+    let mut scene = Scene::at(FeatureLevel(8));
     scene.run(compare(true));
     scene.run(assigned("single", &[&[1]]));
     scene.run(reassign("single", 0, &[2]));
     scene.crash(&[1]);
-    let balance = |scene: &mut Scene| {
-        let operations = balance::unclean_elections(&scene.cluster.image).collect();
-        scene.run(Command::Batch(Batch { operations }));
-        scene.cluster.partition("single", 0).leader
-    };
-    assert_eq!(balance(&mut scene), None);
     scene.run(reassign("single", 0, &[]));
-    assert_eq!(balance(&mut scene), Some(BrokerId(1)));
+    scene.run(Command::SetFeatureLevel(FeatureLevel::MIN));
+    assert_eq!(scene.cluster.partition("single", 0).leader, None);
+    let operations = balance::unclean_elections(&scene.cluster.image).collect();
+    scene.run(Command::Batch(Batch { operations }));
+    assert_eq!(
+        scene.cluster.partition("single", 0).leader,
+        Some(BrokerId(1))
+    );
 }
 
 #[test]
@@ -540,11 +541,6 @@ fn election_without_a_current_choice_is_rejected() {
     let partition = scene.cluster.partition("t", 0);
     let choice = LogEnds::default().choose(&scene.cluster.image, &partition);
     let stale = elect("t", 0, Election::LongestLog(choice.unwrap()));
-    let mut old = Scene::at(FeatureLevel::STORED_HOLDS).cluster;
-    assert_eq!(
-        rejection(&mut old, stale.clone()),
-        (UnsupportedVersion, "command".into())
-    );
     scene.crash(&[1, 2, 3]);
     for command in [stale, elect("t", 0, Election::Unclean)] {
         assert_eq!(
@@ -596,19 +592,18 @@ fn disabling_the_comparison_elects_the_last_leader() {
 }
 
 #[test]
-fn unclean_elections_are_counted_for_a_day_from_level_8() {
-    for (level, expected) in [(7, None), (8, Some("2 did not compare logs"))] {
-        let mut scene = Scene::at(FeatureLevel(level));
-        scene.crash(&[1]);
-        scene.crash(&[1]);
-        scene.expect_event(expected.map_or("(leader 1)", |_| "; 1 did not compare logs"));
-        let after = |hours: u64| {
-            let now = LogTime(hours * 3_600_000);
-            let recent = scene.cluster.image.recent_unclean_elections(now);
-            recent.map(|it| it.counts.to_string())
-        };
-        assert_eq!((after(23).as_deref(), after(24)), (expected, None));
-    }
+fn unclean_elections_are_counted_for_a_day() {
+    let mut scene = Scene::at(FeatureLevel::MIN);
+    scene.crash(&[1]);
+    scene.crash(&[1]);
+    scene.expect_event("; 1 did not compare logs");
+    let after = |hours: u64| {
+        let now = LogTime(hours * 3_600_000);
+        let recent = scene.cluster.image.recent_unclean_elections(now);
+        recent.map(|it| it.counts.to_string())
+    };
+    assert_eq!(after(23).as_deref(), Some("2 did not compare logs"));
+    assert_eq!(after(24), None);
 }
 
 #[test]

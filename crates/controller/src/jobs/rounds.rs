@@ -89,8 +89,8 @@ impl Task {
 }
 
 impl Rounds {
-    pub(super) fn next(&mut self, jobs: &Jobs, local: LocalState<'_>) -> Turn {
-        let now = local.now;
+    pub(super) fn next(&mut self, local: LocalState<'_>) -> Turn {
+        let (now, jobs) = (local.now, local.image.jobs());
         let interval = match jobs.unfinished().next() {
             Some(_) => BUSY_INTERVAL,
             None => IDLE_INTERVAL,

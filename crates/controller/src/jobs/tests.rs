@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use dmq_metadata::fixtures::{assigned, serving_at};
+use dmq_metadata::fixtures::{assigned, serving};
 use dmq_metadata::moves::{CheckKind, Goal, GoalKind, JobId, JobSpec, JobState};
-use dmq_metadata::{
-    BrokerId, Command, FeatureLevel, Principal, Rejection, RejectionCode, WallTime,
-};
+use dmq_metadata::{BrokerId, Command, Principal, Rejection, RejectionCode};
 use dmq_rebalance::assessment::{PlanRequest, assess};
 use dmq_rebalance::jobs;
 use dmq_rebalance::sizes::{Report, Snapshot, Space};
@@ -28,8 +26,8 @@ struct Drain {
 }
 
 impl Drain {
-    fn at(level: FeatureLevel) -> Self {
-        let mut cluster = serving_at(level, 4);
+    fn new() -> Self {
+        let mut cluster = serving(4);
         cluster.expect(assigned("t", &[&[1, 2, 3]]));
         let mut drain = Self {
             node: Node::controller(cluster),
@@ -45,11 +43,8 @@ impl Drain {
         });
         let mut spec = JobSpec::new(Principal::anonymous(), request.goal.clone());
         spec.accepted = CheckKind::ALL.to_vec();
-        let seen = drain
-            .scheduler
-            .board()
-            .observe(drain.node.local(), &drain.samples);
-        let plan = assess(seen.image, seen.jobs, seen.sizes, &request).unwrap();
+        let seen = super::observe(drain.node.local(), &drain.samples);
+        let plan = assess(seen.image, seen.sizes, &request).unwrap();
         for command in jobs::submit(JOB, spec, &plan, seen, None).unwrap().1 {
             drain.commit(command).unwrap();
         }
@@ -60,13 +55,7 @@ impl Drain {
     fn commit(&mut self, command: Command) -> Result<(), RequestError> {
         self.attempts += 1;
         self.error.clone().map_or(Ok(()), Err)?;
-        let image = &self.node.cluster.image;
-        let mut staged = self.scheduler.stage(command, image, WallTime(0))?;
-        if let Some(command) = staged.proposal.take() {
-            effect(self.node.cluster.run(command))?;
-        }
-        self.scheduler.confirm(staged);
-        Ok(())
+        effect(self.node.cluster.run(command))
     }
 
     fn turn(&mut self) -> Action {
@@ -119,7 +108,7 @@ impl Drain {
 
 #[test]
 fn new_controller_starts_no_move_before_the_brokers_have_reported() {
-    let mut drain = Drain::at(FeatureLevel::MAX);
+    let mut drain = Drain::new();
     assert!(matches!(drain.turn(), Action::Refresh(Refresh::Fresh)));
     drain.run_for(5);
     assert!(!drain.is_moving());
@@ -134,7 +123,7 @@ fn new_controller_starts_no_move_before_the_brokers_have_reported() {
 
 #[test]
 fn job_takes_no_step_while_it_is_being_planned() {
-    let mut drain = Drain::at(FeatureLevel::MAX);
+    let mut drain = Drain::new();
     drain.scheduler.start_planning(JOB);
     drain.run_for(5);
     assert_eq!(drain.attempts, 0);
@@ -145,7 +134,7 @@ fn job_takes_no_step_while_it_is_being_planned() {
 
 #[test]
 fn disk_guard_waits_for_a_hold_but_not_for_sizes_or_a_plan() {
-    let mut drain = Drain::at(FeatureLevel::MAX);
+    let mut drain = Drain::new();
     drain.run_for(1);
     drain.scheduler = Scheduler::default();
     drain.scheduler.start_planning(JOB);
@@ -179,7 +168,7 @@ fn waiting_job_is_not_polled_but_its_copies_are_guarded() {
         }
         longest
     };
-    let mut drain = Drain::at(FeatureLevel::MAX);
+    let mut drain = Drain::new();
     drain.scheduler.start_planning(JOB);
     assert_eq!(longest_pause(&mut drain), Duration::from_secs(1));
     drain.scheduler.end_planning();
@@ -189,29 +178,10 @@ fn waiting_job_is_not_polled_but_its_copies_are_guarded() {
 
 #[test]
 fn rejected_step_is_retried_after_a_delay_and_shows_its_error() {
-    let mut drain = Drain::at(FeatureLevel::MAX);
+    let mut drain = Drain::new();
     let rejection = Rejection::new(RejectionCode::InvalidRequest, "topic", "t", "no");
     drain.error = Some(RequestError::Rejected(rejection.clone()));
     drain.run_for(9);
     assert_eq!(drain.attempts, 2);
-    assert_eq!(
-        drain.scheduler.board().waits[&JOB].reason,
-        Err(rejection.message)
-    );
-}
-
-#[test]
-fn jobs_in_memory_move_to_the_log_once_the_level_allows_it() {
-    let mut drain = Drain::at(FeatureLevel::STORED_HOLDS);
-    drain.run_for(2);
-    assert!(drain.is_moving());
-    assert!(drain.node.cluster.image.jobs().get(JOB).is_none());
-    drain
-        .node
-        .cluster
-        .expect(Command::SetFeatureLevel(FeatureLevel::MOVE_JOBS));
-    drain.run_for(2);
-    let image = &drain.node.cluster.image;
-    assert!(drain.scheduler.board().is_durable(image));
-    assert_eq!(image.jobs().get(JOB).unwrap().running().len(), 1);
+    assert_eq!(drain.scheduler.waits()[&JOB].reason, Err(rejection.message));
 }

@@ -26,8 +26,6 @@ pub enum Purpose {
     CleanUp,
     /// Reverts a copy, which may be a job's. It has the message for users.
     Revert(Option<JobId>, String),
-    /// Moves a job from memory to the log.
-    Replication(JobId),
 }
 
 /// Why a write has not taken effect.
@@ -70,8 +68,7 @@ impl Writes {
 }
 
 /// Returns a command that changes nothing. An entry whose outcome is unknown may still commit, so
-/// nothing may be decided until a later one has. Unlike a no-op, this exists at every level that has
-/// reassignments.
+/// nothing may be decided until a later one has. Unlike a no-op, this adds no Kafka record.
 pub fn barrier() -> Command {
     Command::Transaction(Transaction::default())
 }

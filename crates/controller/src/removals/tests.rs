@@ -1,5 +1,6 @@
 //! Which heartbeats let the controller drop a replica.
 
+use dmq_metadata::FeatureLevel;
 use dmq_metadata::events::EventKind;
 use dmq_metadata::fixtures::{assigned, reassign, serving_at, set};
 use dmq_metadata::reassignment::{WaitReason, waits};
@@ -109,7 +110,7 @@ fn replica_cannot_confirm_its_own_removal() {
 #[test]
 fn cancelled_move_drops_its_copy_without_waiting_for_every_original_replica() {
     for (level, replicas) in [
-        (FeatureLevel::CONFIRMED_REMOVALS, &[1, 2, 3, 4][..]),
+        (FeatureLevel::MIN, &[1, 2, 3, 4][..]),
         (FeatureLevel::PROMPT_CANCELS, &[1, 2, 3]),
     ] {
         let mut scene = Scene::at(level, true);
@@ -174,10 +175,8 @@ fn nothing_is_dropped_during_a_hold() {
 }
 
 #[test]
-fn replica_leaves_at_once_below_level_10_or_without_a_comparison() {
-    for (level, compares_logs) in [(9, true), (10, false)] {
-        let mut scene = Scene::at(FeatureLevel(level), compares_logs);
-        scene.node.cluster.expect(reassign("t", 0, &[2, 3]));
-        assert_eq!(scene.replicas(), [2, 3], "level {level}");
-    }
+fn replica_leaves_at_once_without_a_comparison() {
+    let mut scene = Scene::at(FeatureLevel::MAX, false);
+    scene.node.cluster.expect(reassign("t", 0, &[2, 3]));
+    assert_eq!(scene.replicas(), [2, 3]);
 }

@@ -372,11 +372,9 @@ fn restarted_broker_that_is_not_in_sync_blocks_nothing() {
 #[test]
 fn finding_names_what_forbids_a_quarantine() {
     use Obstacle::{CannotSpare, Frozen, ReportOnly};
-    let too_old = Obstacle::FeatureLevel(FeatureLevel::QUARANTINES);
     let too_old_to_be_safe = Obstacle::FeatureLevel(FeatureLevel::KEPT_LEADERS);
-    for obstacle in [Frozen, CannotSpare, ReportOnly, too_old, too_old_to_be_safe] {
-        let is_old = obstacle == too_old;
-        let mut cluster = Cluster::empty(3, FeatureLevel(if is_old { 7 } else { 8 }));
+    for obstacle in [Frozen, CannotSpare, ReportOnly, too_old_to_be_safe] {
+        let mut cluster = Cluster::empty(3, FeatureLevel::MIN);
         cluster.create(3, 3, &[("min.insync.replicas", "2")]);
         match obstacle {
             Frozen => cluster.is_frozen = true,

@@ -1,30 +1,25 @@
 //! Follows a job until it ends, and pauses it if the command that submitted it is interrupted.
 
-mod legacy;
-
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use dmq_api::rest::jobs::{Job, JobRequest, JobState};
 use dmq_api::rest::planning::{Goal, Plan};
 
-use super::flags::throttle_flag;
 use super::progress::{Progress, per_second};
 use crate::commands::jobs;
 use crate::connect::Connection;
-use crate::hints::{explain, has_code};
+use crate::hints::explain;
 use crate::output::{joined, listed, print_stderr};
 use crate::signals::until_signal;
 
 /// A job that this command submits or waits for.
 #[derive(Default)]
 pub(crate) struct Watch {
-    /// `None` if the command only waits, and so neither pauses the job nor submits it again.
+    /// `None` if the command only waits, and so does not pause the job.
     request: Option<JobRequest>,
     /// The job as last seen. `None` until the submission is confirmed.
     job: Option<Job>,
-    /// The moves that were completed by jobs that a failover has lost.
-    completed_earlier: u64,
 }
 
 impl Watch {
@@ -107,15 +102,7 @@ impl Watch {
         connection: &Connection,
         progress: &mut Progress,
     ) -> anyhow::Result<Option<Job>> {
-        let mut job = match self.fetch(connection).await {
-            Err(error) if has_code(&error, "NOT_FOUND") => {
-                Box::pin(self.prepare_resubmission(connection, error)).await?;
-                progress.print("The controller has changed, so the job is submitted again.");
-                return Ok(None);
-            }
-            fetched => fetched?,
-        };
-        job.completed_moves += self.completed_earlier;
+        let job = self.fetch(connection).await?;
         let (id, is_finished) = (job.id, job.state.is_finished());
         match self.job.replace(job.clone()) {
             None if !is_finished => {
@@ -173,11 +160,9 @@ impl Watch {
             format!("{}:{} to {replicas}", it.topic_name, it.partition_id)
         })));
         if state == JobState::Paused {
-            let flag = job.throttle.filter(|_| !job.durable).map(throttle_flag);
-            let flag = flag.map_or_default(|it| format!(", with {it}"));
             print_stderr(&format!(
                 "Its moves in progress continue, unless you run `jobs cancel {id}`. Run `jobs \
-                 resume {id}` or the same command again to resume{flag}."
+                 resume {id}` or the same command again to resume."
             ));
         } else if !state.is_finished() {
             print_stderr(&format!(

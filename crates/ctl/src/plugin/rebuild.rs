@@ -150,14 +150,13 @@ impl Command {
     }
 }
 
-/// Returns the feature level of the oldest earlier release that a member may run. None before 0.3
-/// can be rebuilt.
+/// Returns the feature level of the previous release, if a member may run that.
 fn level_max(cluster: &DmqMetadataCluster) -> Option<u32> {
     let running = cluster.status.as_ref().and_then(|it| it.version.as_ref());
-    let versions = || running.into_iter().chain(&cluster.spec.version);
-    let mut releases = [("0.3.", 7), ("0.4.", 8), ("0.5.", 9), ("0.6.", 10)].into_iter();
-    let oldest = releases.find(|(release, _)| versions().any(|it| it.starts_with(release)));
-    oldest.map(|(_, level)| level)
+    let mut versions = running.into_iter().chain(&cluster.spec.version);
+    versions
+        .any(|version| version.starts_with("0.6."))
+        .then_some(10)
 }
 
 /// Sends the file to a running member, and names its pod to the operator. Returns the pod's name
@@ -282,11 +281,7 @@ mod tests {
     #[test]
     fn level_is_limited_while_any_member_may_run_the_previous_release() {
         for (running, wanted, level) in [
-            ("0.3.0", "0.4.0", Some(7)),
-            ("0.4.0", "0.3.1", Some(7)),
-            ("0.4.0", "0.5.0", Some(8)),
-            ("0.5.0", "0.5.0", Some(9)),
-            ("0.5.0", "0.6.0", Some(9)),
+            ("0.7.0", "0.6.1", Some(10)),
             ("0.6.0", "0.7.0", Some(10)),
             ("0.7.0", "0.7.0", None),
         ] {

@@ -299,7 +299,9 @@ fn backup_supplies_only_what_brokers_are_never_sent() {
         broker_id,
         cordoned,
     }));
-    quorum.run(Command::demote(&quorum.image, broker_id));
+    quorum.run(Command::DemoteBroker(dmq_metadata::DemoteBroker {
+        broker_id,
+    }));
     let backup = quorum.image.clone();
     quorum.set("brokers/default", "log.retention.ms", "9000");
     let copies = Copies::of_all(&quorum);

@@ -74,7 +74,6 @@ fn operation(
         partition_id: partition_id(index)?,
         target: target.clone().unwrap_or_default(),
     };
-    alter.check_for(image)?;
     if target.is_none() {
         check_not_cancelled(find_partition(image, topic, index)?)?;
     }

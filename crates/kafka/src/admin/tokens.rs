@@ -104,9 +104,6 @@ fn new_token(
         expires_at: after(now, policy.expiry_ms).min(renewable_until),
         renewable_until,
     };
-    let level = context.image.feature_level();
-    let supported = Command::CreateToken(token.clone()).check_level(level);
-    supported.map_err(|rejection| report(context, CREATE, &rejection.into()))?;
     let hmac = Bytes::copy_from_slice(policy.key.sign(&token.id).as_ref());
     Ok((token, hmac))
 }

@@ -62,28 +62,8 @@ impl AlterReassignment {
     /// Returns what the partition `old` would become, without an entry.
     pub fn preview(&self, image: &Image, old: &Partition) -> Result<Partition, Rejection> {
         self.check()?;
-        self.check_for(image)?;
         let row = self.started(image, old)?;
         Ok(completed(image, &row).unwrap_or(row))
-    }
-
-    /// Checks that the request drops no log that an election may need. Call it before proposing,
-    /// because below level 9 `apply` must drop such a log, as the released versions do.
-    ///
-    /// # Errors
-    /// Returns `INVALID_REPLICA_ASSIGNMENT`, as KRaft does. Other errors are left to `apply`.
-    pub fn check_for(&self, image: &Image) -> Result<(), Rejection> {
-        if let Some(topic) = image.topic(&self.topic)
-            && let Some(old) = image.partition(topic.id, self.partition_id)
-            && may_need_comparison(image, old)
-            && let Ok(row) = self.started(image, old)
-            && let Some(dropped) = old.replicas.iter().find(|id| !row.is_replica(**id))
-        {
-            let rule = "the reassignment would remove this broker, which may have the longest log; \
-                        retry when the partition has a leader";
-            return Err(invalid(dropped, rule));
-        }
-        Ok(())
     }
 
     /// If a reassignment is already in progress, replaces its target but keeps its original

@@ -20,14 +20,6 @@ impl Command {
         }
     }
 
-    /// Whether the command may cancel a reassignment, in either branch of a transaction.
-    pub fn may_cancel_reassignment(&self) -> bool {
-        matches!(self, Self::AlterReassignment(it) if it.target.is_empty())
-            || self.has_operation(
-                |it| matches!(it, Operation::AlterReassignment(it) if it.target.is_empty()),
-            )
-    }
-
     /// Whether a batch, or either branch of a transaction, has a matching operation.
     pub(crate) fn has_operation(&self, matches: impl Fn(&Operation) -> bool) -> bool {
         let transaction = match self {

@@ -8,11 +8,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::Command;
 use super::body::Body;
 use super::decision::{Context, Decision};
 use crate::changes::Change;
-use crate::ids::{BrokerId, FeatureLevel};
+use crate::ids::BrokerId;
 use crate::image::Image;
 use crate::kafka::Registration;
 use crate::property::Property;
@@ -64,19 +63,6 @@ impl Body for DemoteBroker {
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
         let broker_id = BrokerId(rng.scaled(6));
         Some(Self { broker_id })
-    }
-}
-
-impl Command {
-    /// Returns the command that demotes a broker, or a cordon if the level has no demotions.
-    pub fn demote(image: &Image, broker_id: BrokerId) -> Self {
-        if image.feature_level() >= FeatureLevel::QUARANTINES {
-            return Self::DemoteBroker(DemoteBroker { broker_id });
-        }
-        Self::SetCordon(SetCordon {
-            broker_id,
-            cordoned: true,
-        })
     }
 }
 

@@ -17,7 +17,7 @@ pub use self::rebuild::Lineage;
 use super::features::{self, FEATURES, INITIAL_LEVELS, KRAFT_VERSION};
 use super::{Acl, DelegationToken, Quota, ScramCredential, Voter, voters};
 use crate::changes::Change;
-use crate::config::{MIN_INSYNC_REPLICAS, cordoned_dirs, invalid_name};
+use crate::config::{MIN_INSYNC_REPLICAS, invalid_name};
 use crate::ids::{
     BrokerEpoch, BrokerId, DirectoryId, FeatureLevel, LogIndex, NodeId, RequestId, Term, WallTime,
 };
@@ -99,6 +99,8 @@ impl Builder {
         }
         let mut image = Image::new(origin.cluster_id.clone());
         let index = LogIndex((generation << 32) + 1);
+        // The rows are validated at this level, because later ones would record them as events and
+        // reject configs that an older quorum has accepted.
         image.set_feature_level(FeatureLevel::STORED_HOLDS);
         image.set_index(index);
         image.set_kafka_offset(origin.end_offset);
@@ -207,16 +209,13 @@ impl Builder {
     /// Returns the image, and the term to store with it. It must be restored before it is served.
     ///
     /// # Errors
-    /// Fails if there is no cluster-wide `min.insync.replicas`, or the level cannot store tokens.
+    /// Fails if there is no cluster-wide `min.insync.replicas`.
     pub fn finish(mut self) -> Result<(Image, Term), Rejection> {
         let defaults = Scope::Broker(None);
         let minimum = self.image.property(&defaults, MIN_INSYNC_REPLICAS);
         if minimum.is_none() {
             let rule = "a cluster that serves Kafka needs a cluster-wide value";
             return Err(invalid_name(MIN_INSYNC_REPLICAS, rule));
-        }
-        if let Some(token) = self.image.delegation_tokens().next() {
-            Command::CreateToken(token.clone()).check_level(self.level())?;
         }
         self.image.set_feature_level(self.level());
         self.image.set_index(self.index);
@@ -225,26 +224,13 @@ impl Builder {
     }
 
     /// Returns the feature level of the finished image. A broker that registered over REST could
-    /// not register again at a level that it does not support, and only a config, ID or cordon
-    /// of level 7 proves that it supports that one. A delegation token proves the same for its level.
+    /// not register again at a level that it does not support, so it gets the lowest.
     fn level(&self) -> FeatureLevel {
-        let has_level_7_ids = self.image.kafka_id_base() < 0 || self.image.cluster_id().is_padded();
-        let has_only_kafka = self.image.brokers().all(|broker| broker.kafka.is_some());
-        if has_only_kafka || self.image.delegation_tokens().next().is_some() {
+        if self.image.brokers().all(|broker| broker.kafka.is_some()) {
             self.level_max
-        } else if has_level_7_ids || self.has_level_7_configs() || self.has_cordons() {
-            FeatureLevel::STORED_HOLDS
         } else {
-            FeatureLevel::DATA_PROTECTION
+            FeatureLevel::MIN
         }
-    }
-
-    /// Whether a log directory is cordoned, which level 6 cannot store.
-    fn has_cordons(&self) -> bool {
-        let mut registrations = self.image.brokers().filter_map(|row| row.kafka.as_deref());
-        let mut configs = self.image.broker_configs();
-        registrations.any(|kafka| !kafka.cordoned.is_empty())
-            || configs.any(|row| row.name == cordoned_dirs::NAME)
     }
 
     fn put(&mut self, property: Property) -> Result<(), Rejection> {

@@ -98,13 +98,6 @@ impl JobEdit {
 }
 
 impl Jobs {
-    /// Edits jobs that are not in the log. A rejected edit changes nothing.
-    pub fn apply(&mut self, edit: &JobEdit, now: WallTime) -> Result<(), Rejection> {
-        edit.check()?;
-        *self = self.updated(&self.changes(edit, now)?)?;
-        Ok(())
-    }
-
     /// Returns the edits that replace a job's pending moves, of which the first extends `first`.
     /// The others are unconditional, so that a pause does not interrupt them.
     pub fn load(&self, first: JobEdit, moves: &[Move]) -> Vec<JobEdit> {
@@ -205,35 +198,6 @@ impl MoveJob {
             revision: Some(self.revision),
             ..JobEdit::of(self.id)
         }
-    }
-
-    /// Returns the edits that create this job in other [`Jobs`]. The budget rejects none of them.
-    pub fn replicate(&self) -> Vec<JobEdit> {
-        let first = JobEdit {
-            revision: Some(0),
-            spec: Some(self.spec.clone()),
-            state: Some(self.state),
-            is_loading: Some(true),
-            progress: Some(self.progress.clone()),
-            ..JobEdit::of(self.id)
-        };
-        let mut pending = self.pending().map(|(_, it)| it).cloned().peekable();
-        let mut running = self.running().cloned().peekable();
-        let mut edits = vec![first];
-        while pending.peek().is_some() || running.peek().is_some() {
-            edits.push(JobEdit {
-                append: pending.by_ref().take(EDIT_MOVES_MAX).collect(),
-                run: running.by_ref().take(EDIT_MOVES_MAX).collect(),
-                ..JobEdit::of(self.id)
-            });
-        }
-        if !self.state.is_finished() {
-            edits.push(JobEdit {
-                is_loading: Some(self.is_loading),
-                ..JobEdit::of(self.id)
-            });
-        }
-        edits
     }
 
     fn edit_header(&mut self, edit: &JobEdit, now: WallTime) -> Result<(), Rejection> {

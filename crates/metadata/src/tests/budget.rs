@@ -145,7 +145,7 @@ fn retry_gets_original_response_when_budget_is_exhausted() {
 
 #[test]
 fn budget_is_ignored_below_level_6() {
-    let mut cluster = Cluster::at_level(FeatureLevel::REGISTRATION);
+    let mut cluster = Cluster::at_level(FeatureLevel(5));
     cluster.state_budget = Some(1);
     cluster.start_broker(1);
     cluster.expect(create("a", 1, 1));

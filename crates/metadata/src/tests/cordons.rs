@@ -124,7 +124,9 @@ fn reassignment_may_keep_or_restore_replicas_on_cordoned_brokers() {
 }
 
 fn demote(cluster: &mut Cluster, id: u32) -> Reply {
-    cluster.expect(Command::demote(&cluster.image, BrokerId(id)))
+    cluster.expect(Command::DemoteBroker(crate::DemoteBroker {
+        broker_id: BrokerId(id),
+    }))
 }
 
 #[test]

@@ -93,7 +93,7 @@ fn operation_limit_of_one_account_does_not_affect_others() {
 
 #[test]
 fn limits_are_shared_by_all_accounts_below_level_6() {
-    let mut cluster = Cluster::at_level(FeatureLevel::REGISTRATION);
+    let mut cluster = Cluster::at_level(FeatureLevel(5));
     cluster.state_budget = Some(1);
     let batch = no_ops(OPERATIONS_MAX);
     assert_eq!(flood(&mut cluster, WRITER, &batch), 250);

@@ -8,17 +8,13 @@ use crate::min_isr::Guard;
 use crate::moves::{Goal, JobSpec, Move};
 use crate::undo::legacy;
 use crate::{
-    Command, ConfigAction, EditMoveJob, FeatureLevel, MIN_INSYNC_REPLICAS, Operation,
-    PartitionState, Principal, Transaction, min_isr,
+    Command, ConfigAction, EditMoveJob, MIN_INSYNC_REPLICAS, Operation, PartitionState, Principal,
+    Transaction, min_isr,
 };
 
 /// Creates the topic `t` in a cluster whose minimum is 2.
 fn cluster(assignments: &[&[u32]]) -> Cluster {
-    cluster_at(8, assignments)
-}
-
-fn cluster_at(level: u32, assignments: &[&[u32]]) -> Cluster {
-    let mut cluster = Cluster::at_level_with_brokers(FeatureLevel(level), 4);
+    let mut cluster = Cluster::with_brokers(4);
     cluster.expect(enable());
     cluster.expect(assigned("t", assignments));
     cluster
@@ -99,9 +95,9 @@ fn lowering_that_was_decided_before_an_edit_does_nothing() {
 fn edit_of_a_lowered_minimum_is_kept_or_rejected() {
     use ConfigAction::{Delete, Set};
     let edits = [(Set, "1"), (Set, "2"), (Set, "3"), (Set, "4"), (Delete, "")];
-    for (level, has_ended) in [(7, false), (7, true), (8, false), (8, true)] {
+    for has_ended in [false, true] {
         for (action, value) in edits {
-            let mut cluster = cluster_at(level, &[&[1, 2]]);
+            let mut cluster = cluster(&[&[1, 2]]);
             cluster.expect(set("brokers/default", MIN_INSYNC_REPLICAS, "3"));
             start(&mut cluster, 0, &[1, 2, 3]);
             if has_ended {
@@ -111,7 +107,7 @@ fn edit_of_a_lowered_minimum_is_kept_or_rejected() {
             let alter = configure("t", action, MIN_INSYNC_REPLICAS, value);
             let is_kept = alter.check_for(&cluster.image).is_ok()
                 && cluster.run(Command::AlterConfigs(alter)).is_ok();
-            let case = format!("level {level}, {has_ended}, `{value}`");
+            let case = format!("{has_ended}, `{value}`");
             assert_eq!(
                 is_kept,
                 value == "1" || (has_ended && value != "2"),
@@ -133,8 +129,8 @@ fn edit_of_a_lowered_minimum_is_kept_or_rejected() {
 
 #[test]
 fn higher_minimum_is_rejected_if_it_would_block_the_copy_of_a_job() {
-    for (level, has_job) in [(7, false), (8, true), (8, false)] {
-        let mut cluster = cluster_at(level, &[&[1, 2]]);
+    for has_job in [true, false] {
+        let mut cluster = cluster(&[&[1, 2]]);
         start(&mut cluster, 0, &[1, 3]);
         if has_job {
             let (mut job, key) = (
@@ -147,7 +143,7 @@ fn higher_minimum_is_rejected_if_it_would_block_the_copy_of_a_job() {
         }
         for (owner, value) in [("t", "2"), ("t", "3"), ("brokers/default", "3")] {
             let alter = configure(owner, ConfigAction::Set, MIN_INSYNC_REPLICAS, value);
-            let is_rejected = value == "3" && (has_job || level == 7);
+            let is_rejected = value == "3" && has_job;
             assert_eq!(alter.check_for(&cluster.image).is_err(), is_rejected);
         }
     }
@@ -198,6 +194,22 @@ fn running_increase_excuses_only_the_same_increase() {
 }
 
 #[test]
+fn lowering_of_an_older_release_is_converted_and_undone() {
+    let mut cluster = cluster(&[&[1]]);
+    cluster.expect(set("t", MIN_INSYNC_REPLICAS, "1"));
+    cluster.expect(reassign("t", 0, &[2]));
+    let user = format!("users/lowered-min-isr:{}:3", cluster.topic("t").id);
+    cluster.expect(set(&user, "controller_mutation_rate", "1"));
+    assert_eq!(legacy::lowerings(&cluster.image).count(), 1);
+    settle(&mut cluster);
+    assert_eq!(legacy::lowerings(&cluster.image).count(), 0);
+    assert_eq!(own(&cluster), Some(1));
+    catch_up(&mut cluster, 0);
+    settle(&mut cluster);
+    assert_eq!(own(&cluster), Some(3));
+}
+
+#[test]
 fn lowering_of_a_deleted_topic_is_forgotten() {
     let mut cluster = cluster(&[&[1]]);
     start(&mut cluster, 0, &[2]);
@@ -240,16 +252,12 @@ fn transaction_cannot_both_set_the_minimum_and_have_it_lowered() {
 fn partitions_stay_writable_and_get_their_minimum_back_in_random_histories() {
     for seed in 0..50 {
         let mut rng = Rng::new(seed);
-        let mut cluster = cluster_at(7, &[&[1], &[2], &[3]]);
-        let upgrade = rng.between(0, 40);
+        let mut cluster = cluster(&[&[1], &[2], &[3]]);
         let before = rng.once_in(2).then_some(3);
         if before.is_some() {
             cluster.expect(set("t", MIN_INSYNC_REPLICAS, "3"));
         }
-        for turn in 0..30 {
-            if turn == upgrade {
-                cluster.expect(Command::SetFeatureLevel(FeatureLevel(8)));
-            }
+        for _ in 0..30 {
             let partition = super::generators::one_of(&mut rng, &[0, 1, 2]);
             let row = cluster.partition("t", partition);
             if row.reassignment.is_none() {
@@ -264,8 +272,6 @@ fn partitions_stay_writable_and_get_their_minimum_back_in_random_histories() {
             }
             if rng.once_in(2) {
                 settle(&mut cluster);
-                let is_converted = legacy::lowerings(&cluster.image).next().is_none();
-                assert!(turn < upgrade || is_converted, "seed {seed}");
                 let is_idle = cluster.image.moving_partitions().next().is_none();
                 assert!(!is_idle || own(&cluster) == before, "seed {seed}");
             }

@@ -1,4 +1,4 @@
-//! Move jobs in the log and in memory, and what a reassignment waits for.
+//! Move jobs in the log, and what a reassignment waits for.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::fixtures::{Cluster, assigned, brokers, by_name, reassign, reassignment, topic_id};
 use crate::moves::{
     CheckKind, DETAILS_MAX, EDIT_MOVES_MAX, EDIT_PAGES_MAX, Goal, GoalKind, JobEdit, JobId,
-    JobSpec, JobState, Jobs, Move, MoveJob, PAGE_MOVES, Progress, Slot, check_budget,
+    JobSpec, JobState, Move, MoveJob, PAGE_MOVES, Progress, Slot, check_budget,
 };
 use crate::reassignment::waits;
 use crate::{
@@ -20,7 +20,6 @@ use crate::{
 };
 
 const JOB: JobId = JobId(7);
-const NOW: WallTime = WallTime(1_700_000_000_000);
 
 fn step(partition: u32) -> Move {
     let key = (TopicId(Uuid::from_u128(9)), PartitionId(partition));
@@ -172,16 +171,16 @@ pub(crate) fn random_edit(rng: &mut Rng, moves: usize) -> JobEdit {
 }
 
 #[test]
-fn log_memory_and_snapshot_agree_with_a_model() {
+fn log_and_snapshot_agree_with_a_model() {
     let mut accepted = 0;
     for seed in 0..10 {
-        let (mut rng, mut cluster, mut memory) = (Rng::new(seed), Cluster::new(), Jobs::default());
+        let (mut rng, mut cluster) = (Rng::new(seed), Cluster::new());
         let mut plans = BTreeMap::<JobId, Vec<Move>>::new();
         let mut owners = BTreeMap::<crate::PartitionKey, JobId>::new();
         for _ in 0..30 {
             let mut edit = random_edit(&mut rng, 3 * PAGE_MOVES / 2);
             let mut left = Vec::new();
-            if let Some(job) = memory.get(edit.id) {
+            if let Some(job) = cluster.image.jobs().get(edit.id) {
                 edit.revision = Some(job.revision + u64::from(rng.once_in(10)));
                 let odds = 1 + rng.below(5);
                 for ((slot, _), it) in job.pending().zip(&plans[&edit.id]) {
@@ -192,10 +191,7 @@ fn log_memory_and_snapshot_agree_with_a_model() {
                     }
                 }
             }
-            let outcome = memory.apply(&edit, NOW);
-            assert_eq!(cluster.run(command(edit.clone())).map(drop), outcome);
-            assert_eq!(*cluster.image.jobs(), memory, "seed {seed}");
-            if outcome.is_ok() {
+            if cluster.run(command(edit.clone())).is_ok() {
                 accepted += 1;
                 owners.retain(|key, id| *id != edit.id || !edit.settle.contains(key));
                 for started in &edit.run {
@@ -203,14 +199,18 @@ fn log_memory_and_snapshot_agree_with_a_model() {
                 }
                 plans.insert(edit.id, [left, edit.append].concat());
             }
-            for job in memory.iter() {
+            for job in cluster.image.jobs().iter() {
                 assert_eq!(pending(job), plans[&job.id], "seed {seed}");
                 let own = owners.iter().filter(|(_, id)| **id == job.id);
                 let running = job.running().map(|it| it.partition);
                 assert!(running.eq(own.map(|(key, _)| *key)), "seed {seed}");
             }
         }
-        assert_eq!(*reloaded(&cluster.image).jobs(), memory, "seed {seed}");
+        assert_eq!(
+            reloaded(&cluster.image).jobs(),
+            cluster.image.jobs(),
+            "seed {seed}"
+        );
     }
     assert!(accepted > 100, "{accepted}");
 }
@@ -328,39 +328,24 @@ fn restore_makes_a_job_stale_until_it_is_resumed_or_cancelled() {
 
 #[test]
 fn jobs_and_their_details_are_limited() {
-    let mut jobs = Jobs::default();
+    let mut cluster = Cluster::new();
     for id in 0..100 {
-        jobs.apply(&submit(JobId(id)), NOW).unwrap();
+        cluster.expect(command(submit(JobId(id))));
     }
-    jobs.apply(&submit(JobId(100)), NOW).unwrap_err();
+    cluster.run(command(submit(JobId(100)))).unwrap_err();
     for (id, now) in (0..100).rev().zip(0..) {
-        let finish = enter(JobId(id), JobState::Completed);
-        jobs.apply(&finish, WallTime(now)).unwrap();
+        let mut finish = cluster.envelope(command(enter(JobId(id), JobState::Completed)));
+        finish.wall_clock = WallTime(now);
+        cluster.apply(&finish).outcome.unwrap();
     }
     let mut last = submit(JobId(100));
     last.state = Some(JobState::Failed);
     last.progress.get_or_insert_default().failures = vec!["€".repeat(400); 30];
-    jobs.apply(&last, NOW).unwrap();
+    cluster.expect(command(last.clone()));
+    let jobs = cluster.image.jobs();
     assert!(jobs.iter().map(|it| it.id.0).eq((0..99).chain([100])));
     let failures = &jobs.get(last.id).unwrap().progress.failures;
     assert_eq!(*failures, vec!["€".repeat(333); DETAILS_MAX]);
-}
-
-#[test]
-fn replicated_job_has_the_same_content() {
-    let mut cluster = with_job(EDIT_MOVES_MAX + 2);
-    cluster.expect(start(&cluster, 0, &[2]));
-    cluster.expect(command(enter(JOB, JobState::Paused)));
-    let mut other = Cluster::new();
-    other.state_budget = Some(1);
-    for edit in job(&cluster).replicate() {
-        other.expect(command(edit));
-    }
-    let [old, new] = [&cluster, &other].map(job).map(|it| {
-        let running: Vec<&Move> = it.running().collect();
-        (&it.spec, it.state, it.is_loading, pending(it), running)
-    });
-    assert_eq!(old, new);
 }
 
 #[test]

@@ -364,7 +364,7 @@ fn reason_is_bounded_and_survives_a_repeated_request() {
 
 #[test]
 fn released_levels_store_no_quarantine() {
-    for level in 1..FeatureLevel::QUARANTINES.0 {
+    for level in 1..8 {
         let mut cluster = Cluster::at_level_with_brokers(FeatureLevel(level), 1);
         cluster.expect_rejection(manual(), UnsupportedVersion, "command");
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Limits, foreign_among, in_use, involved, new_replicas, own_lists, withdraw};
 use crate::ids::PartitionId;
 use crate::image::Image;
-use crate::moves::{Goal, Jobs, Move};
+use crate::moves::{Goal, Move};
 use crate::partition::PartitionKey;
 use crate::rejection::{Rejection, RejectionCode};
 
@@ -48,7 +48,6 @@ impl Choice {
 /// new job's rate would apply to existing replicas that a user has listed.
 pub fn resolve(
     image: &Image,
-    jobs: &Jobs,
     choice: Choice,
     goal: &Goal,
     moves: &[Move],
@@ -58,6 +57,7 @@ pub fn resolve(
     if goal.only_reorders() {
         return Ok(resolved);
     }
+    let jobs = image.jobs();
     let resumed = jobs.unfinished().find(|job| job.spec.goal == *goal);
     let own = resumed.and_then(|job| job.spec.throttle);
     let (current, throttled) = (super::rate(image), throttled_partitions(image));

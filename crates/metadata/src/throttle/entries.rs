@@ -8,8 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    LISTS, Pairs, STEP_MAX, Side, Throttles, can_limit, format_list, involved, is_copy, is_moving,
-    lists_of, new_replicas, parse_list, rates_of,
+    LISTS, Pairs, SIDES, STEP_MAX, Side, Throttles, can_limit, format_list, involved, is_copy,
+    is_moving, lists_of, new_replicas, parse_list, rates_of, set_lists, set_rate,
 };
 use crate::command::{
     AlterConfigs, Comparison, ConfigResource, Operation, Relation, Subject, Transaction,
@@ -19,9 +19,7 @@ use crate::image::Image;
 use crate::moves::Move;
 use crate::partition::PartitionKey;
 use crate::topic::TopicRef;
-use crate::undo::{edit, has_records, legacy};
-
-const SIDES: [Side; 2] = [Side::Leader, Side::Follower];
+use crate::undo::{edit, legacy};
 
 /// Returns what must share a transaction with the start of the moves, to throttle them at the shared
 /// rate, or at `rate` if there is none. It does not rely on what is set now, because a client may
@@ -29,10 +27,8 @@ const SIDES: [Side; 2] = [Side::Leader, Side::Follower];
 pub fn start(image: &Image, rate: u64, moves: &[Move]) -> Transaction {
     let needed = new_replicas(image, moves);
     let mut write = Write::new(image);
-    // No condition can test a rate, but with records `apply` spares that of a user.
-    let mut brokers = involved(&needed);
-    brokers.retain(|id| has_records(image) || rates_of(image, *id).is_some());
-    write.set_rates(brokers, rate);
+    // No condition can test a rate, but `apply` spares that of a user.
+    write.set_rates(involved(&needed), rate);
     for (topic, entries) in &needed {
         if !write.replace(*topic, &partitions(entries), entries) {
             write.require_lists(*topic);
@@ -152,7 +148,7 @@ impl<'a> Write<'a> {
     fn set_rates(&mut self, brokers: impl IntoIterator<Item = BrokerId>, rate: u64) {
         let rate = self.own.rate().or(Some(rate));
         for id in brokers {
-            self.transaction.then.push(self.own.set_rate(id, rate));
+            self.transaction.then.push(set_rate(id, rate));
         }
     }
 
@@ -180,8 +176,7 @@ impl<'a> Write<'a> {
         }
         self.require_lists(topic);
         self.transaction.then.push(if is_own {
-            self.own
-                .set_lists(topic, &after.map(Option::unwrap_or_default))
+            set_lists(topic, &after.map(Option::unwrap_or_default))
         } else {
             set_user_lists(topic, after)
         });
@@ -202,7 +197,7 @@ impl<'a> Write<'a> {
 /// Writes no record, so that the user's entries are never cleaned up.
 fn set_user_lists(topic: TopicId, lists: [Option<Pairs>; 2]) -> Operation {
     let edits = LISTS.into_iter().zip(lists).filter_map(|(name, list)| {
-        let text = format_list(&list?, false);
+        let text = format_list(&list?);
         Some(edit(name, (!text.is_empty()).then_some(text)))
     });
     Operation::AlterConfigs(AlterConfigs {

@@ -1,4 +1,5 @@
-//! The forms that release 0.3.0 understands, which must never change.
+//! Reads the forms in which data from below level 8 has its undo records. The controller converts
+//! them, and `apply` recognises the marks, so they must never change.
 //!
 //! - A lowering is a config of the user `lowered-min-isr:TOPIC_ID:PREVIOUS`.
 //! - Our list of throttled replicas ends with a pair for a partition that cannot exist, whose broker
@@ -33,11 +34,11 @@ pub(crate) fn lowerings(image: &Image) -> impl Iterator<Item = Lowering> {
     image.configs_of_users(PREFIX).filter_map(Lowering::of)
 }
 
-/// Writes or deletes the row of a lowering.
-pub(crate) fn store(lowering: Lowering, is_kept: bool) -> Option<Operation> {
+/// Deletes the row of a lowering.
+pub(crate) fn delete(lowering: Lowering) -> Option<Operation> {
     Some(Operation::AlterConfigs(AlterConfigs {
         resource: ConfigResource::Scope(scope(lowering)?),
-        edits: vec![super::edit(CONFIG, is_kept.then_some(lowering.value))],
+        edits: vec![super::edit(CONFIG, None::<u32>)],
     }))
 }
 

@@ -171,7 +171,6 @@ impl Components {
             changes: Arc::clone(&running.changes),
             observer: Box::new(move |feed| kafka.iter().for_each(|kafka| kafka.record(feed))),
             audit: threads::AuditLog::spawn(threads)?,
-            health: Arc::clone(&self.controller.health),
             feed,
             driver: driver.clone(),
             metrics: Arc::clone(metrics),

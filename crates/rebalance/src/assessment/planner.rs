@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use dmq_metadata::moves::{GoalKind, JobState, Jobs, Move, MoveJob};
+use dmq_metadata::moves::{GoalKind, JobState, Move, MoveJob};
 use dmq_metadata::{BrokerId, Image, Partition, Rejection, RejectionCode, TopicId, min_isr};
 
 use super::{PlanRequest, input};
@@ -42,16 +42,18 @@ pub(super) struct Trial<'a> {
 impl<'a> Planner<'a> {
     pub(super) fn new(
         image: &'a Image,
-        jobs: &'a Jobs,
         sizes: &'a Snapshot,
         request: &'a PlanRequest,
     ) -> Result<Self, Rejection> {
         let selected = input::select(image, request)?;
-        let own = jobs.iter().rfind(|job| job.spec.goal == request.goal);
+        let own = image
+            .jobs()
+            .iter()
+            .rfind(|job| job.spec.goal == request.goal);
         let own = own
             .filter(|job| matches!(job.state, JobState::Running | JobState::Paused))
             .map(|job| &job.progress);
-        let (outlook, reserving) = reserve(image, jobs, sizes, request);
+        let (outlook, reserving) = reserve(image, sizes, request);
         let is_avoided = |id| !request.is_first && own.is_some_and(|it| it.avoided.contains(&id));
         let brokers = image.brokers().map(|broker| Broker {
             id: broker.id.0,
@@ -305,7 +307,6 @@ impl<'a> Planner<'a> {
 /// plan makes instead must not count twice.
 fn reserve<'a>(
     image: &'a Image,
-    jobs: &'a Jobs,
     sizes: &'a Snapshot,
     request: &PlanRequest,
 ) -> (Outlook<'a>, Vec<&'a MoveJob>) {
@@ -314,7 +315,7 @@ fn reserve<'a>(
     let given = request.moves.iter().flatten();
     let mut counted: BTreeSet<_> = given.map(|it| (it.partition, &it.to)).collect();
     let is_other = |job: &&MoveJob| job.spec.goal != *goal && job.state != JobState::Cancelling;
-    for job in jobs.unfinished().filter(is_other) {
+    for job in image.jobs().unfinished().filter(is_other) {
         for (_, pending) in job.pending().filter(|it| it.1.copies()) {
             let leaves = |id: &BrokerId| pending.from.contains(id) && !pending.to.contains(id);
             let drains = goal.kind == GoalKind::Drain && goal.brokers.iter().any(leaves);

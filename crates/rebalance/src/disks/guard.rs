@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use dmq_metadata::{BrokerId, FeatureLevel, Image, Partition, PartitionKey};
+use dmq_metadata::{BrokerId, Image, Partition, PartitionKey};
 
 use super::has_failed;
 use crate::sizes::Snapshot;
@@ -60,7 +60,7 @@ pub fn overflowing(
         copies.retain(|(it, _)| !reverted.contains(&it.key()));
         let mut needed: u128 = copies.iter().map(|(_, rest)| u128::from(*rest)).sum();
         // A source's size may be outdated, so no copy fits once there is no room.
-        copies.retain(|(it, rest)| (*rest > 0 || room == 0) && can_revert(image, it));
+        copies.retain(|(_, rest)| *rest > 0 || room == 0);
         copies.sort_by_key(|(it, rest)| (!is_owned(it.key()), Reverse(*rest)));
         for (copy, rest) in copies {
             if room == 0 || needed > u128::from(room) {
@@ -105,12 +105,6 @@ fn copies_by_pool<'a>(image: &'a Image, sizes: &Snapshot) -> Copies<'a> {
         }
     }
     copies
-}
-
-/// At earlier levels, a cancellation also drops the new replicas that are complete.
-fn can_revert(image: &Image, partition: &Partition) -> bool {
-    image.feature_level() >= FeatureLevel::DATA_PROTECTION
-        || !added(partition).any(|id| partition.has_committed_records(id))
 }
 
 fn added(partition: &Partition) -> impl Iterator<Item = BrokerId> {

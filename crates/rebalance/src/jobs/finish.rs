@@ -163,7 +163,7 @@ impl Draft<'_> {
             if let Some(restoration) = min_isr::due(image).pop() {
                 return Step::Write(Box::new(Command::Transaction(restoration)));
             }
-            self.transaction.then = throttle::release(image, self.observed.jobs, Some(job));
+            self.transaction.then = throttle::release(image, Some(job));
         }
         if !self.has_changes() {
             self.edit.state = Some(match job.state {

@@ -9,8 +9,8 @@ use dmq_metadata::moves::{
     Progress, check_budget,
 };
 use dmq_metadata::{
-    Command, Image, PartitionKey, Rejection, RejectionCause, RejectionCode, SetCordon, Transaction,
-    throttle,
+    Command, DemoteBroker, Image, PartitionKey, Rejection, RejectionCause, RejectionCode,
+    SetCordon, Transaction, throttle,
 };
 use uuid::Uuid;
 
@@ -32,7 +32,7 @@ pub fn submit(
     observed: Observed<'_>,
     budget: Option<u64>,
 ) -> Result<(JobId, Vec<Command>), Rejection> {
-    let Observed { image, jobs, .. } = observed;
+    let (image, jobs) = (observed.image, observed.image.jobs());
     check_accepted(&spec, plan)?;
     let earlier = jobs.iter().rfind(|it| it.spec.goal == spec.goal);
     let resumed = earlier.filter(|it| matches!(it.state, JobState::Running | JobState::Paused));
@@ -73,7 +73,7 @@ pub fn submit(
 
 /// Plans the rest of a job's goal, which can take seconds.
 pub fn plan_again(job: &MoveJob, observed: Observed<'_>) -> Vec<Command> {
-    let Observed { image, jobs, .. } = observed;
+    let (image, jobs) = (observed.image, observed.image.jobs());
     let mut draft = Draft::new(job, observed);
     let verifies_balance =
         job.spec.goal.kind == GoalKind::Rebalance && !job.is_loading && job.pending_count() == 0;
@@ -82,7 +82,7 @@ pub fn plan_again(job: &MoveJob, observed: Observed<'_>) -> Vec<Command> {
         // A plan that only counts replicas would undo what the job has achieved.
         spec.accepted.retain(|it| *it != CheckKind::UnknownSizes);
     }
-    let plan = assess(image, jobs, observed.sizes, &PlanRequest::again(job));
+    let plan = assess(image, observed.sizes, &PlanRequest::again(job));
     let plan = match plan.and_then(|plan| check_accepted(&spec, &plan).map(|()| plan)) {
         Ok(plan) => plan,
         Err(Rejection { message, .. }) => {
@@ -249,7 +249,7 @@ fn cordons(spec: &JobSpec, image: &Image) -> Vec<Command> {
         .iter()
         .filter(|id| image.broker(**id).is_some());
     let commands = registered.map(|&broker_id| match spec.goal.kind {
-        GoalKind::Demote => Command::demote(image, broker_id),
+        GoalKind::Demote => Command::DemoteBroker(DemoteBroker { broker_id }),
         _ => Command::SetCordon(SetCordon {
             broker_id,
             cordoned: true,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dmq_metadata::moves::{EDIT_PAGES_MAX, GoalKind, JobId, JobState, Move, Slot};
+use dmq_metadata::moves::{EDIT_PAGES_MAX, GoalKind, JobState, Move, Slot};
 use dmq_metadata::{
     BrokerId, Command, Image, LogTime, Operation, Partition, TopicId, Transaction, min_isr,
     throttle,
@@ -15,15 +15,12 @@ use crate::disks::Overflow;
 /// How often a move may be reverted before it is set aside.
 const REVERTS_MAX: u32 = 3;
 
-/// Returns the writes that revert a copy that is about to fill a disk.
+/// Returns the writes that revert a copy that is about to fill a disk, if its partition is still `row`.
 ///
 /// Its job first records the backoff, so that it cannot mistake the revert for another client's.
-pub fn revert(overflow: &Overflow, observed: Observed<'_>) -> Vec<Command> {
-    let (key, mut writes) = (overflow.partition, Vec::new());
-    let Some(row) = observed.image.partition(key.0, key.1) else {
-        return writes;
-    };
-    if let Some(job) = observed.jobs.running(key)
+pub fn revert(overflow: &Overflow, row: &Partition, observed: Observed<'_>) -> Vec<Command> {
+    let (key, mut writes) = (row.key(), Vec::new());
+    if let Some(job) = observed.image.jobs().running(key)
         && let Some(running) = job.running_move(key)
     {
         let mut draft = Draft::new(job, observed);
@@ -80,10 +77,6 @@ impl Draft<'_> {
                 self.complete(running, row);
             } else if is_own_revert && !is_cancelling {
                 self.retry(running);
-            } else if let Some(other) = self.redirected_by(row) {
-                if other != job.id {
-                    self.progress.lose(1, other);
-                }
             } else {
                 self.progress.skipped += 1;
                 changed.extend((!is_cancelling).then(|| name(image, key)));
@@ -105,14 +98,6 @@ impl Draft<'_> {
         (self.progress.grown).retain(|topic| !(has_settled(*topic) && is_even(image, *topic)));
     }
 
-    /// Returns the job that has redirected the move with a write whose edit was lost.
-    fn redirected_by(&self, row: &Partition) -> Option<JobId> {
-        let target = &row.reassignment.as_ref()?.target;
-        let is_it = |(_, it): (Slot, &Move)| it.partition == row.key() && it.to == *target;
-        let mut jobs = self.observed.jobs.unfinished();
-        Some(jobs.find(|job| job.pending().any(is_it))?.id)
-    }
-
     fn retry(&mut self, reverted: &Move) {
         let reverts = reverted.reverts + 1;
         if reverts < REVERTS_MAX {
@@ -127,12 +112,12 @@ impl Draft<'_> {
     }
 
     /// Takes over the pending moves that are in progress without a job. Another client has started
-    /// them, or a write whose edit was lost.
+    /// them.
     pub(super) fn adopt(&mut self) {
-        let (job, Observed { image, jobs, .. }) = (self.job, self.observed);
+        let (job, image) = (self.job, self.image);
         let moving = image.moving_partitions().map(|row| (row.key(), row));
         let free: BTreeMap<_, _> = moving
-            .filter(|(key, _)| jobs.running(*key).is_none())
+            .filter(|(key, _)| image.jobs().running(*key).is_none())
             .collect();
         if free.is_empty() || job.spec.goal.only_reorders() {
             return;

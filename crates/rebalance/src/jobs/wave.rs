@@ -164,7 +164,7 @@ impl Wave<'_> {
             let is_drained = image.is_cordoned(*id) && !row.original().contains(id);
             !planned.to.contains(id) && (is_drained || !image.is_active(*id))
         };
-        if let Some(owner) = draft.observed.jobs.running(key)
+        if let Some(owner) = draft.observed.image.jobs().running(key)
             && !job.spec.goal.only_reorders()
             && (row.reassignment.is_some() || !owner.is_stale)
             && !row.target().iter().any(is_futile)
@@ -223,7 +223,8 @@ impl Wave<'_> {
             ));
         }
         draft.reassign(row, &planned.to);
-        let is_instant = after.reassignment.is_none() && draft.observed.jobs.running(key).is_none();
+        let is_instant =
+            after.reassignment.is_none() && draft.observed.image.jobs().running(key).is_none();
         if only_reorders || is_instant {
             draft.complete(planned, &after);
         } else {

@@ -1,8 +1,9 @@
 //! Tests the assessment of goals and plan files.
 
 use dmq_ids::Rng;
-use dmq_metadata::moves::{CheckKind, Goal, GoalKind, JobEdit, JobId, JobSpec, Jobs, Move};
-use dmq_metadata::{Principal, WallTime};
+use dmq_metadata::Principal;
+use dmq_metadata::fixtures::{commit, edit_job};
+use dmq_metadata::moves::{CheckKind, Goal, GoalKind, JobEdit, JobId, JobSpec, Move};
 
 use super::kafka::{CAPACITY, Kafka, ids, key};
 use crate::assessment::{Assessment, PlanRequest, assess, resolve_file};
@@ -26,7 +27,7 @@ fn file(kafka: &Kafka, numbers: &[u32]) -> PlanRequest {
 }
 
 fn alone(kafka: &Kafka, request: &PlanRequest) -> Assessment {
-    assess(&kafka.image, &Jobs::default(), &kafka.sizes(), request).unwrap()
+    assess(&kafka.image, &kafka.sizes(), request).unwrap()
 }
 
 fn kinds(plan: &Assessment) -> Vec<CheckKind> {
@@ -85,23 +86,21 @@ fn drain_onto_several_disks_plans_and_completes() {
 
 #[test]
 fn pending_moves_count_for_other_plans_but_not_twice() {
-    let kafka = Kafka::new(&[(1, vec![500]), (2, vec![]), (3, vec![500])]);
+    let mut kafka = Kafka::new(&[(1, vec![500]), (2, vec![]), (3, vec![500])]);
     let edit = JobEdit {
         id: JobId(7),
         spec: Some(JobSpec::new(Principal::anonymous(), drain(&[1]).goal)),
         append: alone(&kafka, &drain(&[1])).job_moves(),
         ..JobEdit::default()
     };
-    let mut jobs = Jobs::default();
-    jobs.apply(&edit, WallTime(0)).unwrap();
-    let beside =
-        |request: PlanRequest| assess(&kafka.image, &jobs, &kafka.sizes(), &request).unwrap();
+    let mut previewed = drain(&[3]);
+    previewed.moves = Some(alone(&kafka, &previewed).job_moves());
+    commit(&mut kafka.image, edit_job(edit));
+    let beside = |request: PlanRequest| assess(&kafka.image, &kafka.sizes(), &request).unwrap();
     let other = beside(drain(&[3]));
     assert_eq!((other.moves.len(), other.skipped), (0, 1));
     assert!(other.warnings.iter().any(|it| it.contains("job 7")));
 
-    let mut previewed = drain(&[3]);
-    previewed.moves = Some(alone(&kafka, &previewed).job_moves());
     for late in [previewed, file(&kafka, &[1])] {
         assert_eq!(kinds(&beside(late)), [CheckKind::DiskLimit]);
     }
@@ -113,14 +112,13 @@ fn pending_moves_count_for_other_plans_but_not_twice() {
 
 #[test]
 fn increase_that_several_jobs_share_counts_once() {
-    let kafka = Kafka::new(&[(1, vec![500]), (2, vec![]), (3, vec![])]);
+    let mut kafka = Kafka::new(&[(1, vec![500]), (2, vec![]), (3, vec![])]);
     let increase = |topic: &str| Goal {
         kind: GoalKind::ReplicationFactor,
         replication_factor: 3,
         topics: vec![topic.to_owned()],
         ..Goal::default()
     };
-    let mut jobs = Jobs::default();
     for (id, topic) in [(1, "t"), (2, "t*")] {
         let edit = JobEdit {
             id: JobId(id),
@@ -128,10 +126,10 @@ fn increase_that_several_jobs_share_counts_once() {
             append: vec![Move::new(key(0), ids(&[1]), ids(&[1, 2, 3]))],
             ..JobEdit::default()
         };
-        jobs.apply(&edit, WallTime(0)).unwrap();
+        commit(&mut kafka.image, edit_job(edit));
     }
     for request in [PlanRequest::new(increase("*")), drain(&[3])] {
-        let plan = assess(&kafka.image, &jobs, &kafka.sizes(), &request).unwrap();
+        let plan = assess(&kafka.image, &kafka.sizes(), &request).unwrap();
         assert_eq!((plan.skipped, plan.brokers[1].percent), (0, Some(56)));
     }
 }
@@ -189,7 +187,7 @@ fn missing_topic_or_broker_fails_only_the_first_plan() {
     let mut gone = drain(&[1]);
     gone.goal.topics.push("gone".to_owned());
     for mut request in [gone, drain(&[9])] {
-        assert!(assess(&kafka.image, &Jobs::default(), &kafka.sizes(), &request).is_err());
+        assert!(assess(&kafka.image, &kafka.sizes(), &request).is_err());
         request.is_first = false;
         assert!(alone(&kafka, &request).moves.is_empty());
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dmq_ids::Rng;
-use dmq_metadata::{BrokerId, FeatureLevel};
+use dmq_metadata::BrokerId;
 
 use super::kafka::{CAPACITY, Kafka, ids, key};
 use crate::disks::{DiskWait, Forecast, overflowing};
@@ -232,8 +232,8 @@ fn guard_mistakes_neither_copies_nor_a_burst_for_a_producer() {
 
 #[test]
 fn guard_never_drops_a_complete_replica() {
-    for (level, in_sync, reverts) in [(6, 2, 0), (6, 3, 1), (5, 3, 0)] {
-        let mut kafka = Kafka::at(FeatureLevel(level), &[(1, vec![100]), (2, vec![880])]);
+    for (in_sync, reverts) in [(2, 0), (3, 1)] {
+        let mut kafka = Kafka::new(&[(1, vec![100]), (2, vec![880])]);
         kafka.reassign(0, &[2, 3]);
         kafka.set_isr(0, &[1, in_sync]);
         assert_eq!(

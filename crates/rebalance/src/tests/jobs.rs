@@ -1,4 +1,4 @@
-//! Runs jobs on a real image, as the controller does at feature levels 7 and 8.
+//! Runs jobs on a real image, as the controller does.
 
 mod changes;
 mod examples;
@@ -8,14 +8,12 @@ mod throttles;
 use dmq_metadata::fixtures::{
     self, apply_next, brokers as ids, create_assigned, envelope, isr_proposal, set,
 };
-use dmq_metadata::moves::{
-    CheckKind, Goal, GoalKind, JobId, JobSpec, JobState, Jobs, Move, MoveJob,
-};
+use dmq_metadata::moves::{CheckKind, Goal, GoalKind, JobId, JobSpec, JobState, Move, MoveJob};
 use dmq_metadata::{
     AlterConfigs, AlterReassignment, BrokerId, BrokerSession, Command, ConfigAction, ConfigEdit,
     ConfigResource, CreateTopic, Envelope, FeatureLevel, Image, LeaderRecovery, LogTime,
     MIN_INSYNC_REPLICAS, Partition, PartitionId, PartitionKey, Principal, Reply, Scope,
-    TopicConfigs, TopicId, TopicRef, WallTime,
+    TopicConfigs, TopicId, TopicRef,
 };
 use uuid::Uuid;
 
@@ -31,12 +29,9 @@ const BYTES: u64 = 1 << 30;
 #[derive(Clone)]
 struct Controller {
     image: Image,
-    memory: Jobs,
     sizes: Snapshot,
     now: LogTime,
     submissions: u64,
-    /// Whether the outcome of each transaction is unknown, so that its edit is lost below level 8.
-    loses_edits: bool,
 }
 
 fn key(topic: u32, partition: u32) -> PartitionKey {
@@ -63,7 +58,7 @@ fn file(moves: Vec<Move>) -> PlanRequest {
 /// Returns a cluster with one topic, whose partitions are all on brokers 1 and 2.
 fn cluster(partitions: usize) -> Controller {
     let rows: Vec<&[u32]> = vec![&[1, 2]; partitions];
-    Controller::new(8, &[&rows])
+    Controller::new(10, &[&rows])
 }
 
 fn targets(rows: &[&[u32]]) -> PlanRequest {
@@ -87,26 +82,15 @@ impl Controller {
         }
         Self {
             image: cluster.image,
-            memory: Jobs::default(),
             sizes: Snapshot::default(),
             now: LogTime(1),
             submissions: 0,
-            loses_edits: false,
         }
-    }
-
-    fn is_durable(&self) -> bool {
-        self.image.feature_level() >= FeatureLevel::MOVE_JOBS
     }
 
     fn observed(&self) -> Observed<'_> {
         Observed {
             image: &self.image,
-            jobs: if self.is_durable() {
-                self.image.jobs()
-            } else {
-                &self.memory
-            },
             sizes: &self.sizes,
             now: self.now,
             is_held: false,
@@ -114,7 +98,7 @@ impl Controller {
     }
 
     fn job(&self, id: JobId) -> &MoveJob {
-        self.observed().jobs.get(id).unwrap()
+        self.image.jobs().get(id).unwrap()
     }
 
     fn row(&self, key: PartitionKey) -> &Partition {
@@ -137,22 +121,9 @@ impl Controller {
         }
     }
 
-    /// Returns whether all writes are known to have taken effect.
+    /// Returns whether all writes have taken effect.
     fn commit(&mut self, writes: Vec<Command>) -> bool {
-        writes.into_iter().all(|command| match command {
-            Command::EditMoveJob(write) if !self.is_durable() => {
-                let mut edited = self.memory.clone();
-                let is_lost = self.loses_edits && !write.transaction.then.is_empty();
-                let is_done = edited.apply(&write.edit, WallTime(0)).is_ok()
-                    && self.apply(Command::Transaction(write.transaction))
-                    && !is_lost;
-                if is_done {
-                    self.memory = edited;
-                }
-                is_done
-            }
-            other => self.apply(other),
-        })
+        writes.into_iter().all(|command| self.apply(command))
     }
 
     fn session(&mut self, id: u32, command: fn(BrokerSession) -> Command) {
@@ -204,7 +175,11 @@ impl Controller {
             broker,
             path: "/data".to_owned(),
         };
-        assert!(self.commit(jobs::revert(&overflow, self.observed())));
+        assert!(self.commit(jobs::revert(
+            &overflow,
+            self.row(partition),
+            self.observed()
+        )));
     }
 
     fn submission(
@@ -214,7 +189,7 @@ impl Controller {
     ) -> Option<(JobId, Vec<Command>)> {
         self.submissions += 1;
         let observed = self.observed();
-        let plan = assess(observed.image, observed.jobs, observed.sizes, request).ok()?;
+        let plan = assess(observed.image, observed.sizes, request).ok()?;
         let mut spec = JobSpec::new(Principal::anonymous(), request.goal.clone());
         spec.submission = Uuid::from_u128(self.submissions.into());
         spec.limits.wave_size = wave_size;

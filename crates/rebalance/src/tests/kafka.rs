@@ -6,8 +6,8 @@ use dmq_ids::Rng;
 pub(super) use dmq_metadata::fixtures::brokers as ids;
 use dmq_metadata::fixtures::{Cluster, commit, create_topic, isr_proposal, reassign};
 use dmq_metadata::{
-    BrokerId, Command, CreateTopic, FeatureLevel, Image, Partition, PartitionId, PartitionKey,
-    TopicId, TopicLayout,
+    BrokerId, Command, CreateTopic, Image, Partition, PartitionId, PartitionKey, TopicId,
+    TopicLayout,
 };
 use uuid::Uuid;
 
@@ -43,12 +43,8 @@ pub(super) fn key(number: u32) -> PartitionKey {
 impl Kafka {
     /// Each disk has its broker and the sizes of its partitions, which are numbered in this order.
     pub(super) fn new(disks: &[(u32, Vec<u64>)]) -> Self {
-        Self::at(FeatureLevel::MAX, disks)
-    }
-
-    pub(super) fn at(level: FeatureLevel, disks: &[(u32, Vec<u64>)]) -> Self {
         let mut kafka = Self {
-            image: Cluster::at_level_with_brokers(level, 3).image,
+            image: Cluster::with_brokers(3).image,
             disks: Vec::new(),
         };
         let mut layout: Vec<Vec<BrokerId>> = Vec::new();

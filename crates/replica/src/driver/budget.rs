@@ -1,12 +1,10 @@
 //! The state budget of the quorum: the smallest budget among the voters, and its alarm.
 //!
 //! Every member reports all the budgets it knows, so the budget of a voter that is down still
-//! applies as long as any member that has heard from it is running. Voters on earlier releases
-//! report no budget.
+//! applies as long as any member that has heard from it is running.
 
 use std::collections::BTreeMap;
 
-use dmq_metadata::FeatureLevel;
 use dmq_raft::{Configuration, MemberId};
 
 use super::Driver;
@@ -73,14 +71,10 @@ impl Driver {
         let smallest = self.budgets.smallest(self.core.configuration());
         let reached = smallest.filter(|(bytes, _)| self.image.state_bytes() >= alarm_at(*bytes));
         let detail = reached.map(|(bytes, member)| {
-            let effect = if self.image.feature_level() >= FeatureLevel::DATA_PROTECTION {
-                "further growth is rejected at the limit"
-            } else {
-                "the limit is not enforced below feature level 6"
-            };
             format!(
-                "the state is near or above its budget of {bytes} bytes ({effect}); delete \
-                 topics, or raise the memory limit or dmq.kraft.state-budget-bytes on node {}",
+                "the state is near or above its budget of {bytes} bytes (further growth is \
+                 rejected at the limit); delete topics, or raise the memory limit or \
+                 dmq.kraft.state-budget-bytes on node {}",
                 member.node
             )
         });

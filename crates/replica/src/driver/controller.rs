@@ -1,8 +1,10 @@
-//! Controller-only work: fencing and unfencing brokers, and setting the initial feature level.
+//! Controller-only work: fencing and unfencing brokers, and reaching a supported feature level.
 
 use std::time::Duration;
 
-use dmq_metadata::{BrokerId, BrokerSession, Command, Envelope, LogTime, Principal, RequestId};
+use dmq_metadata::{
+    BrokerId, BrokerSession, Command, Envelope, FeatureLevel, LogTime, Principal, RequestId, floor,
+};
 use dmq_raft::Term;
 
 use super::Driver;
@@ -117,15 +119,24 @@ impl Driver {
         let ControllerState::Active(active) = &mut self.controller else {
             return Vec::new();
         };
-        if !active.is_confirmed || self.image.is_stopped() || is_frozen {
+        if !active.is_confirmed || self.image.is_stopped() {
             return Vec::new();
         }
-        let mut commands = active.sessions.take_due(&self.image);
-        if self.image.feature_level().0 == 0 && !active.level_proposed {
-            let level = self.reports.common_level(self.core.configuration());
-            commands.extend(level.map(Command::SetFeatureLevel));
-            active.level_proposed = level.is_some();
+        let level = self.image.feature_level();
+        if level >= FeatureLevel::MIN && !is_frozen {
+            return active.sessions.take_due(&self.image);
         }
+        if level >= FeatureLevel::MIN || active.level_proposed {
+            return Vec::new();
+        }
+        let commands = if level == FeatureLevel::ZERO {
+            let common = self.reports.common_level(self.core.configuration());
+            let initial = common.map(|common| common.max(FeatureLevel::MIN));
+            Vec::from_iter(initial.map(Command::SetFeatureLevel))
+        } else {
+            floor::raise(level, self.image.brokers())
+        };
+        active.level_proposed = !commands.is_empty();
         commands
     }
 

@@ -111,7 +111,7 @@ impl Driver {
         }
     }
 
-    /// Returns the controller's own commands: fencing, unfencing and the initial feature level.
+    /// Returns the controller's own commands: fencing, unfencing and raising the feature level.
     fn own_proposals(&mut self) -> Vec<PendingProposal> {
         let defer_until = self.now;
         let commands = self.own_commands();
@@ -128,7 +128,7 @@ impl Driver {
     /// Appends an event at once, so that it is next to the action that it describes. That action
     /// never waits for it, so the event is dropped if no command can be appended.
     pub(super) fn record_event(&mut self, actor: Principal, event: RecordEvent) {
-        if self.image.feature_level() < FeatureLevel::EVENTS || self.gate() != Gate::Open {
+        if self.image.feature_level() < FeatureLevel::MIN || self.gate() != Gate::Open {
             return;
         }
         let envelope = Envelope {
@@ -193,15 +193,15 @@ impl Driver {
     /// Whether the command must be deferred for a feature level. An older voter stops at an entry that
     /// it does not support, so a command waits for the level that introduced it, and a new level
     /// waits until all voters support it.
-    fn waits_for_level(&self, pending: &PendingProposal) -> bool {
+    fn waits_for_level(&self, command: &Command) -> bool {
         let current_level = self.image.feature_level();
-        match &pending.envelope.command {
+        match command {
             Command::SetFeatureLevel(level) => {
-                // Every version supports the lowest level.
+                // The handshake rejects a peer that does not support the lowest level.
                 *level > current_level.max(FeatureLevel::MIN)
                     && !self.voters_below(*level).is_empty()
             }
-            command => command.since() > current_level,
+            command => command.since().max(FeatureLevel::MIN) > current_level,
         }
     }
 
@@ -222,7 +222,7 @@ impl Driver {
                 format!("the initial feature level is not set yet{missing}")
             }
             _ => {
-                let (name, since) = (command.name(), command.since());
+                let (name, since) = (command.name(), command.since().max(FeatureLevel::MIN));
                 format!(
                     "{name} needs feature level {since}, but the current level is {current_level}"
                 )
@@ -239,23 +239,19 @@ impl Driver {
         }
     }
 
-    /// Returns why the state of the brokers does not allow a command now, if it does not.
-    fn blocking_error(&self, command: &Command) -> Option<RequestError> {
-        self.hold_error(command).or_else(|| match &self.controller {
-            ControllerState::Active(it) => it.sessions.cancel_error(command, &self.image),
-            ControllerState::Follower => None,
-        })
-    }
-
     /// Defers the commands that cannot be appended yet, and returns the others.
     fn defer_blocked(&mut self, batch: Vec<PendingProposal>) -> Vec<PendingProposal> {
         let mut ready = Vec::with_capacity(batch.len());
+        let is_raising = self.image.feature_level() < FeatureLevel::MIN;
         for pending in batch {
             let command = &pending.envelope.command;
-            if self.waits_for_level(&pending) {
+            if is_raising && pending.reply.is_none() {
+                // A hold must not block the raise, because only a write can end that hold.
+                ready.push(pending);
+            } else if self.waits_for_level(command) {
                 let error = self.level_error(command);
                 self.defer(vec![pending], &error);
-            } else if let Some(error) = self.blocking_error(command) {
+            } else if let Some(error) = self.hold_error(command) {
                 // Deferring paces a broker's retries, but an admin command would keep others waiting.
                 if pending.weight == 0 {
                     self.defer(vec![pending], &error);
@@ -330,6 +326,8 @@ impl Driver {
             pending.envelope.log_time = log_time;
             pending.envelope.state_budget = state_budget;
             if let Command::RegisterBroker(register) = &mut pending.envelope.command
+                // The controller's own amendment does not show that the broker has reached it.
+                && pending.reply.is_some()
                 && let ControllerState::Active(active) = &mut self.controller
             {
                 active.sessions.stamp(register, &self.image);

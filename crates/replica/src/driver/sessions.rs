@@ -7,7 +7,7 @@ use std::sync::Arc;
 use dmq_metadata::events::{EventSubject, Evidence};
 use dmq_metadata::liveness::{self, HeartbeatReply};
 use dmq_metadata::{
-    Broker, BrokerEpoch, BrokerId, BrokerSession, Brokers, Command, FeatureLevel, RegisterBroker,
+    Broker, BrokerEpoch, BrokerId, BrokerSession, Brokers, Command, RegisterBroker,
 };
 use dmq_raft::LogIndex;
 
@@ -15,11 +15,6 @@ use super::image::ImageState;
 use super::presumed_dead::PresumedDead;
 use crate::{FenceReason, Heartbeat, RequestError};
 
-/// The lowest feature level at which one command can fence or unfence many brokers.
-const BATCHING_SINCE: FeatureLevel = FeatureLevel(2);
-/// Without batching, at most this many commands are appended at once, so that client commands can
-/// interleave.
-const SINGLE_COMMANDS_MAX: usize = 8;
 /// Maximum number of sessions per command, so that the command fits in one entry.
 const SESSIONS_PER_COMMAND_MAX: usize = 10_000;
 
@@ -125,31 +120,6 @@ impl Sessions {
         self.alive.starting(self.clock, &image.runs)
     }
 
-    /// Returns why the command must wait, if it cancels a move while an unfenced Kafka broker may be
-    /// dead. That broker may be a leader that has lost records, which only an added replica has.
-    pub(super) fn cancel_error(
-        &self,
-        command: &Command,
-        image: &ImageState,
-    ) -> Option<RequestError> {
-        // From this level on, a cancel drops no replica by itself.
-        let is_safe = image.feature_level() >= FeatureLevel::CONFIRMED_REMOVALS;
-        if is_safe || !command.may_cancel_reassignment() {
-            return None;
-        }
-        let mut serving = image
-            .brokers()
-            .values()
-            .filter(|it| it.kafka.is_some() && !it.fenced);
-        let id = serving
-            .find(|it| !self.alive.is_responsive(self.clock, it.id))?
-            .id;
-        Some(RequestError::Unavailable(format!(
-            "broker {id} has sent no recent heartbeat, so cancelling a move could lose records; \
-             retry in a few seconds, when it has responded or is fenced"
-        )))
-    }
-
     pub(super) fn is_shutdown_delayed(&self) -> bool {
         self.alive.is_shutdown_delayed(self.clock)
     }
@@ -186,13 +156,8 @@ impl Sessions {
             (false, false) => FenceReason::Requested,
         };
         let (broker, brokers) = (heartbeat.broker_id, image.brokers());
-        // Below this level, a broker that asks to shut down is fenced immediately.
-        let is_controlled = image.feature_level() >= FeatureLevel::CONTROLLER_WORK;
         let heartbeat = Heartbeat {
-            want_fence: heartbeat.want_fence
-                || is_stray
-                || (heartbeat.want_shut_down && !is_controlled),
-            want_shut_down: heartbeat.want_shut_down && is_controlled,
+            want_fence: heartbeat.want_fence || is_stray,
             ..*heartbeat
         };
         // It must not renew the session either, which would lock out the restarted broker.
@@ -286,14 +251,8 @@ impl Sessions {
         if image.applied().index < self.proposed {
             return Vec::new();
         }
-        let is_batched = image.feature_level() >= BATCHING_SINCE;
-        let count_max = if is_batched {
-            SESSIONS_PER_COMMAND_MAX
-        } else {
-            SINGLE_COMMANDS_MAX
-        };
         let mut commands = Vec::new();
-        while commands.len() < count_max
+        while commands.len() < SESSIONS_PER_COMMAND_MAX
             && let Some((broker, command)) = self.due.pop_first()
         {
             if is_needed(&command, image.brokers()) {
@@ -301,11 +260,7 @@ impl Sessions {
                 commands.push(command);
             }
         }
-        if is_batched {
-            merge_commands(commands)
-        } else {
-            commands
-        }
+        merge_commands(commands)
     }
 
     /// Records that one of the controller's own commands was appended at `index`.

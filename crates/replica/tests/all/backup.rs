@@ -46,7 +46,10 @@ pub(crate) fn read(disk: &SimDisk) -> Result<Backup, String> {
     Backup::read(disk, Path::new(FILE)).map_err(|error| error.to_string())
 }
 
-fn restore(disk: &SimDisk, latest: Option<Incarnation>) -> Result<(Identity, View), String> {
+pub(crate) fn restore(
+    disk: &SimDisk,
+    latest: Option<Incarnation>,
+) -> Result<(Identity, View), String> {
     let text = |error: RecoveryError| error.to_string();
     let backup = read(disk)?;
     let identity = backup.first_member(disk, NodeId(5), latest).map_err(text)?;

@@ -1,11 +1,10 @@
 //! The quorum's state budget and its alarm, and memory use during replay.
 
-use dmq_metadata::{Command, CreateTopic, FeatureLevel, Image, TopicConfigs, TopicId, TopicLayout};
+use dmq_metadata::{Command, CreateTopic, Image, TopicConfigs, TopicId, TopicLayout};
 use dmq_raft::MembershipChange;
 use dmq_replica::{Ack, AlarmKind, DriverInput, FeedInput, Proposal, Settings};
 
 use crate::runtime::{Runtime, envelope, heartbeat, register};
-use crate::service::two_of_three;
 
 /// The estimated size of a broker on `localhost`.
 const BROKER_BYTES: u64 = 352;
@@ -102,41 +101,6 @@ fn budget_of_a_dead_voter_applies_until_it_is_removed() {
     runtime.wait_for_response(&removal);
     removal.done();
     until_budget(&mut runtime, &[0, 1], LARGE);
-}
-
-#[test]
-fn exceeding_the_budget_only_raises_an_alarm_below_level_6() {
-    let mut runtime = two_of_three(Some(FeatureLevel::REGISTRATION));
-    runtime.until("the initial feature level is set", |runtime| {
-        (0..2).all(|node| runtime.status(node).feature_level == FeatureLevel::REGISTRATION)
-    });
-    runtime.settings = |settings| settings.state_budget = Some(BROKER_BYTES);
-    for node in 0..2 {
-        runtime.kill(node);
-        runtime.start(node);
-    }
-    runtime.until("a controller is ready", |runtime| {
-        runtime
-            .leader()
-            .is_some_and(|node| runtime.status(node).ready)
-    });
-    let leader = runtime.leader().unwrap();
-    let is_accepted = |runtime: &mut Runtime, command| {
-        let write = runtime.propose(leader, command, Ack::Applied);
-        runtime.wait_for_response(&write);
-        write.done().outcome.is_ok()
-    };
-    for broker in 0..2 {
-        assert!(is_accepted(&mut runtime, register(broker, "localhost")));
-    }
-    assert!(runtime.nodes[leader].has_alarm(AlarmKind::StateBudget));
-
-    for peer in 0..3 {
-        runtime.handshake(leader, peer);
-    }
-    let raise = Command::SetFeatureLevel(FeatureLevel::DATA_PROTECTION);
-    assert!(is_accepted(&mut runtime, raise));
-    assert!(!is_accepted(&mut runtime, register(2, "localhost")));
 }
 
 #[test]

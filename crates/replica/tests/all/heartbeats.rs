@@ -77,7 +77,7 @@ fn last(runtime: &Runtime) -> u64 {
 
 #[test]
 fn heartbeat_response_shows_the_new_broker_state_at_every_feature_level() {
-    for level in 1..=FeatureLevel::MAX.0 {
+    for level in FeatureLevel::MIN.0..=FeatureLevel::MAX.0 {
         let mut runtime = two_of_three(Some(FeatureLevel(level)));
         let leader = runtime.leader().unwrap();
         runtime.until("the initial feature level is set", |runtime| {

@@ -1,17 +1,15 @@
 //! The rules for sessions that apply only to Kafka brokers.
 
-use dmq_metadata::fixtures::reassign;
 use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
 use dmq_metadata::{
-    BrokerId, BrokerIncarnation, BrokerSession, Command, DirectoryId, EnableKafka, FeatureLevel,
-    NodeId, SetQuarantine,
+    BrokerId, BrokerIncarnation, BrokerSession, Command, DirectoryId, EnableKafka, NodeId,
+    SetQuarantine,
 };
 use dmq_raft::LogIndex;
 use dmq_replica::{Ack, DriverInput, Heartbeat};
 
 use crate::heartbeats::{SESSION, call, elect_another, row, send, want_shut_down};
 use crate::runtime::{Runtime, heartbeat, register};
-use crate::service::without_third;
 
 /// The default time for redialling, in ticks.
 const REDIAL: u64 = 1_800;
@@ -87,35 +85,6 @@ fn crash(runtime: &mut Runtime, node: usize, broker: u32) {
 fn fail_over(runtime: &mut Runtime) -> usize {
     runtime.kill(0);
     elect_another(runtime)
-}
-
-#[test]
-fn cancel_waits_for_a_silent_kafka_broker_only_below_level_10() {
-    let is_admitted = |runtime: &mut Runtime| {
-        let pending = runtime.propose(0, reassign("t", 0, &[]), Ack::Applied);
-        runtime.wait_for_response(&pending);
-        pending.is_done()
-    };
-    let run_without_broker_5 = |runtime: &mut Runtime, ticks| {
-        for _ in 0..ticks {
-            runtime.tick();
-            (1..=4).for_each(|broker| assert!(serves(runtime, 0, broker, None)));
-        }
-    };
-    for (level, is_safe) in [(FeatureLevel(9), false), (FeatureLevel(10), true)] {
-        let runtime = Runtime::new(3, |settings| settings.session_ticks = SESSION);
-        let mut runtime = without_third(runtime, Some(level));
-        runtime.until("the initial feature level is set", |runtime| {
-            runtime.status(0).feature_level == level
-        });
-        let mut runtime = with_brokers(runtime);
-        assert!(is_admitted(&mut runtime));
-        run_without_broker_5(&mut runtime, SESSION / 2 + 1);
-        assert_eq!(is_admitted(&mut runtime), is_safe, "after half a timeout");
-        run_without_broker_5(&mut runtime, SESSION);
-        assert!(row(&runtime, 0, 5).fenced);
-        assert!(is_admitted(&mut runtime));
-    }
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod controller;
 mod crashes;
 mod disk;
 mod first_broker;
+mod floor;
 mod heartbeats;
 mod hold;
 mod kafka_sessions;

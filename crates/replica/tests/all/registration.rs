@@ -3,8 +3,8 @@
 
 use dmq_metadata::kafka::import::{Builder, Origin, Session};
 use dmq_metadata::{
-    BrokerEpoch, BrokerId, BrokerIncarnation, Command, FeatureLevel, Fingerprint, Idempotency,
-    IdempotencyKey, MIN_INSYNC_REPLICAS, RegisterBroker, RejectionCode, Scope, WallTime,
+    BrokerEpoch, BrokerId, BrokerIncarnation, Command, Fingerprint, Idempotency, IdempotencyKey,
+    MIN_INSYNC_REPLICAS, RegisterBroker, RejectionCode, Scope, WallTime,
 };
 use dmq_raft::{LogIndex, Role};
 use dmq_replica::{Ack, Backup, CommittedWrite, DriverInput, Heartbeat, Proposal, Reply};
@@ -12,7 +12,6 @@ use dmq_replica::{Ack, Backup, CommittedWrite, DriverInput, Heartbeat, Proposal,
 use crate::heartbeats::{SESSION, elect_another, row, send, want_fence, want_shut_down};
 use crate::restore_all::{initialize, restored};
 use crate::runtime::{self, PendingResponse, Runtime, envelope, heartbeat};
-use crate::service::two_of_three;
 
 const BROKER: u32 = 1;
 const IMPORTED_EPOCH: BrokerEpoch = BrokerEpoch(1 << 41);
@@ -258,16 +257,4 @@ fn retry_by_a_replaced_broker_instance_gets_the_original_response() {
     let retry = runtime.submit(0, input(keyed));
     assert_eq!(retry.done().outcome, first.done().outcome);
     assert_eq!(row(&runtime, 0, BROKER).incarnation, Some(incarnation(2)));
-}
-
-#[test]
-fn replaced_broker_instance_can_register_again_below_level_6() {
-    let mut runtime = two_of_three(Some(FeatureLevel::REGISTRATION));
-    let leader = runtime.leader().unwrap();
-    runtime.until("the initial feature level is set", |runtime| {
-        runtime.status(leader).feature_level == FeatureLevel::REGISTRATION
-    });
-    replace_first_run(&mut runtime, leader);
-    beat(&mut runtime, leader, lagging());
-    assert!(registers(&mut runtime, leader, 1));
 }

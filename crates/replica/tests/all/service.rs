@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use dmq_metadata::{Batch, BrokerId, Command, FeatureLevel, Noop, UnregisterBroker};
+use dmq_metadata::{Batch, Command, FeatureLevel, RecordGaps};
 use dmq_raft::{EntryId, LogIndex, Message, MessageBody, Role};
 use dmq_replica::{Ack, ApplierInput, DriverInput, RequestError};
 
@@ -11,11 +11,7 @@ use crate::runtime::Runtime;
 /// Starts three voters and isolates the third right after it pins the initialize request. `third`
 /// is the feature level it has advertised, if any.
 pub(crate) fn two_of_three(third: Option<FeatureLevel>) -> Runtime {
-    without_third(Runtime::new(3, |_| ()), third)
-}
-
-/// Initialises the three members of `runtime` as [`two_of_three`] does.
-pub(crate) fn without_third(mut runtime: Runtime, third: Option<FeatureLevel>) -> Runtime {
+    let mut runtime = Runtime::new(3, |_| ());
     let request = runtime.initialize_request();
     let digest = request.digest();
     runtime.submit(2, |reply| DriverInput::PinRequest(digest, reply));
@@ -65,18 +61,10 @@ fn writes_get_a_retriable_error_until_the_initial_feature_level_is_set() {
 /// During a rolling upgrade, an older voter would stop at such an entry.
 #[test]
 fn entries_unsupported_by_a_voter_are_not_appended() {
-    let unregister = Command::UnregisterBroker(UnregisterBroker {
-        broker_id: BrokerId(9),
-    });
-    let raise = Command::SetFeatureLevel(unregister.since());
-    let older = FeatureLevel(unregister.since().0 - 1);
-    let mut runtime = two_of_three(Some(older));
-    let leader = runtime.leader().unwrap();
-    runtime.until("the initial feature level is set", |runtime| {
-        runtime.status(leader).feature_level == older
-    });
+    let (mut runtime, leader) = at_lowest_level();
+    let (newer, raise) = (newer_command(), Command::SetFeatureLevel(FeatureLevel::MAX));
     let last = runtime.status(leader).last;
-    for (command, why) in [(&unregister, "the current level is"), (&raise, "voters 3")] {
+    for (command, why) in [(&newer, "the current level is"), (&raise, "voters 3")] {
         let pending = runtime.propose(leader, command.clone(), Ack::Applied);
         runtime.wait_for_response(&pending);
         let error = pending.error();
@@ -88,7 +76,7 @@ fn entries_unsupported_by_a_voter_are_not_appended() {
     assert_eq!(runtime.status(leader).last, last);
 
     runtime.handshake(leader, 2);
-    for command in [raise, unregister] {
+    for command in [raise, newer] {
         assert!(runtime.propose(leader, command, Ack::Applied).is_done());
     }
 }
@@ -99,24 +87,31 @@ fn barrier() -> Command {
     Command::Batch(Batch::default())
 }
 
-/// Starts a quorum whose feature level supports the barrier but not `NOOP`, and returns it with its
-/// controller. The third voter supports no higher level.
-fn below_noop_level() -> (Runtime, usize) {
-    let level = barrier().since();
-    assert!(level < Command::Noop(Noop).since());
-    let mut runtime = two_of_three(Some(level));
+/// Returns a command that needs a higher level than the lowest.
+fn newer_command() -> Command {
+    let command = Command::RecordGaps(RecordGaps {
+        replicas: Vec::new(),
+    });
+    assert!(command.since() > FeatureLevel::MIN);
+    command
+}
+
+/// Starts a quorum whose third voter supports only the lowest level, and returns it with its
+/// controller.
+fn at_lowest_level() -> (Runtime, usize) {
+    let mut runtime = two_of_three(Some(FeatureLevel::MIN));
     let leader = runtime.leader().unwrap();
     runtime.until("the initial feature level is set", |runtime| {
-        runtime.status(leader).feature_level == level
+        runtime.status(leader).feature_level == FeatureLevel::MIN
     });
     (runtime, leader)
 }
 
 #[test]
 fn barrier_does_not_overtake_a_command_waiting_for_a_feature_level() {
-    let raise = Command::SetFeatureLevel(Command::Noop(Noop).since());
-    for command in [raise.clone(), Command::Noop(Noop)] {
-        let (mut runtime, leader) = below_noop_level();
+    let raise = Command::SetFeatureLevel(FeatureLevel::MAX);
+    for command in [raise.clone(), newer_command()] {
+        let (mut runtime, leader) = at_lowest_level();
         let held = runtime.propose(leader, command, Ack::Applied);
         let barrier = runtime.propose(leader, barrier(), Ack::Applied);
         let other = runtime.write(leader, 9, Ack::Applied);
@@ -131,8 +126,8 @@ fn barrier_does_not_overtake_a_command_waiting_for_a_feature_level() {
 
 #[test]
 fn barrier_commits_once_the_command_ahead_of_it_is_rejected() {
-    let (mut runtime, leader) = below_noop_level();
-    let held = runtime.propose(leader, Command::Noop(Noop), Ack::Applied);
+    let (mut runtime, leader) = at_lowest_level();
+    let held = runtime.propose(leader, newer_command(), Ack::Applied);
     let barrier = runtime.propose(leader, barrier(), Ack::Applied);
     runtime.wait_for_response(&barrier);
     assert!(held.error().retriable() && barrier.is_done());

@@ -8,7 +8,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use dmq_api::rest::PREFIX;
 use dmq_api::rest::header::FORWARDED_BY;
-use dmq_metadata::{ControllerRegistration, FeatureLevel};
 use dmq_replica::RequestError;
 use http::StatusCode;
 
@@ -36,8 +35,6 @@ enum Need {
     /// No other node can serve it.
     Required,
     Preferred,
-    /// While the jobs are in the controller's memory.
-    BelowLevel8,
 }
 
 /// Adds forwarding to the handlers of `path` if they need it. The caller is authorised before.
@@ -57,9 +54,6 @@ pub(crate) fn route(app: &App, path: &str, methods: MethodRouter<App>) -> Method
             "/sizes" | "/sizes/topics" | "/log-ends" | "/reassignments/progress" | "/broker-health",
             true,
         ) => Need::Preferred,
-        ("/reassignments:plan" | "/reassignments/progress" | "/broker-health", _) => {
-            Need::BelowLevel8
-        }
         _ => return methods,
     };
     methods.route_layer(from_fn_with_state((app.clone(), need), prefer_controller))
@@ -92,14 +86,6 @@ async fn require_controller(State(app): State<App>, request: Request, next: Next
     }
 }
 
-/// A controller of an earlier release has no jobs, and would report less than this node can.
-fn has_jobs_in_memory(app: &App) -> bool {
-    let (view, controller) = (app.handle.view(), app.handle.status().leader_node());
-    let registration = controller.and_then(|node| ControllerRegistration::of(&view.image, node));
-    view.image.feature_level() < FeatureLevel::MOVE_JOBS
-        && registration.is_some_and(|it| it.level_max >= FeatureLevel::MOVE_JOBS)
-}
-
 /// This node responds if the controller does not: with what it knows, or with the controller's URL.
 async fn prefer_controller(
     State((app, need)): State<(App, Need)>,
@@ -110,8 +96,7 @@ async fn prefer_controller(
     let body = body::read_for_route(&app, &parts, content).await?;
     let _held = app.forwarder.hold(&mut parts, &body)?;
     let (request, status) = (BufferedRequest { parts, body }, app.handle.status());
-    let may_forward = !request.parts.headers.contains_key(FORWARDED_BY)
-        && (need != Need::BelowLevel8 || has_jobs_in_memory(&app));
+    let may_forward = !request.parts.headers.contains_key(FORWARDED_BY);
     let controller = status.leader_node();
     let Some(controller) = controller.filter(|node| may_forward && *node != status.node()) else {
         return Ok(next.run(request.request()).await);
@@ -126,14 +111,10 @@ async fn prefer_controller(
         sent = controller_port::send(&app, controller, &request) => Some(sent),
         () = deposed, if is_safe => None,
     };
-    // A controller of an earlier release does not have the route, or one of its parameters.
-    let unserved = [
-        StatusCode::SERVICE_UNAVAILABLE,
-        StatusCode::NOT_FOUND,
-        StatusCode::BAD_REQUEST,
-    ];
-    let is_served =
-        |status| (is_required || !unserved.contains(&status)) && !NOT_ADMITTED.contains(&status);
+    let is_served = |status| {
+        (is_required || status != StatusCode::SERVICE_UNAVAILABLE)
+            && !NOT_ADMITTED.contains(&status)
+    };
     match sent {
         Some(ForwardOutcome::Answered(response)) if is_served(response.status()) => Ok(response),
         Some(ForwardOutcome::Unanswered(reason)) if is_required && !is_safe => {

@@ -91,9 +91,6 @@ impl Contacts {
         if restarted.fenced {
             return Vec::new();
         }
-        if !can_change_together(image) {
-            return vec![Command::FenceBroker(session(restarted))];
-        }
         let heard_at = |id| self.get(id).heard_at.unwrap_or(self.term_start);
         let failed_at = heard_at(restarted.id);
         let (mut earlier, mut together) = (Vec::new(), vec![session(restarted)]);
@@ -115,8 +112,7 @@ impl Contacts {
 
     /// Records a heartbeat, or a response to a push, and decides whether it unfences the broker.
     pub(super) fn heard(&mut self, image: &Image, broker: &Broker, now: Instant) -> Verdict {
-        let must_wait =
-            broker.fenced && can_change_together(image) && awaited(image, &[broker.id]).len() > 1;
+        let must_wait = broker.fenced && awaited(image, &[broker.id]).len() > 1;
         let contact = self.brokers.entry(broker.id).or_default();
         contact.waiting_since = must_wait.then_some(contact.waiting(now).unwrap_or(now));
         contact.heard_at = Some(now);
@@ -181,11 +177,6 @@ fn awaited(image: &Image, brokers: &[BrokerId]) -> BTreeSet<BrokerId> {
         .flat_map(|row| row.isr.iter().copied())
         .filter(|id| java_broker(image, *id).is_some())
         .collect()
-}
-
-fn can_change_together(image: &Image) -> bool {
-    let command = Command::FenceBrokers(Vec::new());
-    command.check_level(image.feature_level()).is_ok()
 }
 
 fn session(broker: &Broker) -> BrokerSession {

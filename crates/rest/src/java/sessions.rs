@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::brokers::RegisterBrokerRequest;
 use dmq_api::rest::query::WriteQuery;
-use dmq_metadata::{BrokerEpoch, BrokerId, Command, FeatureLevel, LogIndex};
+use dmq_metadata::{BrokerEpoch, BrokerId, Command, LogIndex};
 use dmq_replica::{Heartbeat, HeartbeatOutcome};
 use dmq_runtime::handle::Handle;
 
@@ -64,9 +64,7 @@ impl Sessions {
             }
             // Passing the previous epoch keeps the restarted broker in its remaining ISRs. This is
             // safe because they belong to offline partitions, which have accepted no writes.
-            if image.feature_level() >= FeatureLevel::DATA_PROTECTION {
-                write.body.previous_broker_epoch = Some(old.epoch.0);
-            }
+            write.body.previous_broker_epoch = Some(old.epoch.0);
         }
         register_broker(State(app.clone()), write).await
     }

@@ -95,9 +95,13 @@ async fn reassign(
     State(app): State<App>,
     write: Write<TryWriteQuery, ReassignRequest>,
 ) -> Result<Response, ApiError> {
-    run(&app, &write, "partitions", &write.body.partitions, |item| {
-        operation::reassign(item, &app.handle.view().image)
-    })
+    run(
+        &app,
+        &write,
+        "partitions",
+        &write.body.partitions,
+        operation::reassign,
+    )
     .await
 }
 
@@ -112,9 +116,13 @@ async fn cancel_reassignments(
     State(app): State<App>,
     write: Write<TryWriteQuery, CancelReassignmentsRequest>,
 ) -> Result<Response, ApiError> {
-    run(&app, &write, "partitions", &write.body.partitions, |item| {
-        operation::cancel(item, &app.handle.view().image)
-    })
+    run(
+        &app,
+        &write,
+        "partitions",
+        &write.body.partitions,
+        operation::cancel,
+    )
     .await
 }
 

@@ -110,8 +110,7 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
         .raft
         .unknown_voters
         .set(status.voters_without_address() as u64);
-    let jobs = app.jobs.current(&view.image);
-    let own = jobs.iter().filter(|_| status.is_leader());
+    let own = view.image.jobs().iter().filter(|_| status.is_leader());
     let job_states: Vec<_> = own.map(super::jobs::state).collect();
     app.metrics.controller.observe_jobs(&job_states);
     let held = status.held_brokers.len();

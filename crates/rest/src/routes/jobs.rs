@@ -94,8 +94,8 @@ async fn list_jobs(State(app): State<App>, _: Params<NoBody>) -> Result<Response
     confirmed_leader(&app.handle).await?;
     scan(app.handle.view(), move |image| {
         let mut list = JobList::default();
-        let jobs = app.jobs.current(image);
-        list.jobs = jobs
+        list.jobs = image
+            .jobs()
             .iter()
             .rev()
             .map(|job| rows::row(&app, image, job))
@@ -228,7 +228,7 @@ fn reject_key(headers: &HeaderMap) -> Result<(), ApiError> {
 }
 
 fn release(observed: Observed<'_>) -> Vec<Command> {
-    let then = throttle::release(observed.image, observed.jobs, None);
+    let then = throttle::release(observed.image, None);
     if then.is_empty() {
         return Vec::new();
     }
@@ -244,22 +244,17 @@ fn edits(
     update: &JobUpdate,
     observed: Observed<'_>,
 ) -> Result<Vec<Command>, Rejection> {
-    let Observed { image, jobs, .. } = observed;
-    let Some(job) = jobs.get(id) else {
+    let image = observed.image;
+    let Some(job) = image.jobs().get(id) else {
         return Ok(Vec::new());
     };
     if let Some(rate) = update.throttle {
         // Fails if the job's topics or brokers have a user's throttle, which would stay in effect.
         let pending = job.pending().map(|(_, it)| it);
         let moves: Vec<Move> = job.running().chain(pending).cloned().collect();
-        throttle::resolve(
-            image,
-            jobs,
-            Choice::Rate(rate),
-            &job.spec.goal,
-            &moves,
-            |it| it.to_string(),
-        )?;
+        throttle::resolve(image, Choice::Rate(rate), &job.spec.goal, &moves, |it| {
+            it.to_string()
+        })?;
     }
     Ok(vec![match wanted {
         Some(state) => set_state(job, state, observed.image),
@@ -336,7 +331,7 @@ async fn detached<T: Send + 'static>(
 }
 
 fn find(app: &App, id: JobId) -> Result<MoveJob, ApiError> {
-    let job = app.jobs.current(&app.handle.view().image).get(id).cloned();
+    let job = app.handle.view().image.jobs().get(id).cloned();
     job.ok_or_else(|| match require_leader(&app.handle.status()) {
         Ok(()) => ApiError::of_field(Code::NotFound, "id", &id.to_string(), "no such job"),
         Err(error) => error.into(),

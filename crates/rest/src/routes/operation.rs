@@ -80,7 +80,7 @@ pub(super) fn any(body: &OperationBody, image: &Image) -> Item {
         .elect_leader
         .iter()
         .map(elect)
-        .chain(body.reassign.iter().map(|item| reassign(item, image)));
+        .chain(body.reassign.iter().map(reassign));
     let items: Vec<Item> = create
         .chain(delete)
         .chain(grow)
@@ -114,35 +114,29 @@ pub(super) fn elect(item: &ElectionItem) -> Item {
     })
 }
 
-pub(super) fn reassign(item: &ReassignmentItem, image: &Image) -> Item {
+pub(super) fn reassign(item: &ReassignmentItem) -> Item {
     Item::new(&item.topic_name, || {
         if item.replicas.is_empty() {
             let rule =
                 "must list at least one broker; use DELETE /reassignments to cancel a reassignment";
             return Err(ApiError::invalid("replicas", "[]", rule));
         }
-        move_to(&item.topic_name, item.partition_id, &item.replicas, image)
+        move_to(&item.topic_name, item.partition_id, &item.replicas)
     })
 }
 
-pub(super) fn cancel(item: &PartitionItem, image: &Image) -> Item {
+pub(super) fn cancel(item: &PartitionItem) -> Item {
     Item::new(&item.topic_name, || {
-        move_to(&item.topic_name, item.partition_id, &[], image)
+        move_to(&item.topic_name, item.partition_id, &[])
     })
 }
 
-fn move_to(
-    topic: &str,
-    partition: u32,
-    brokers: &[u32],
-    image: &Image,
-) -> Result<Operation, ApiError> {
+fn move_to(topic: &str, partition: u32, brokers: &[u32]) -> Result<Operation, ApiError> {
     let alter = AlterReassignment {
         topic: topic_ref(topic)?,
         partition_id: PartitionId(partition),
         target: brokers.iter().copied().map(BrokerId).collect(),
     };
-    alter.check_for(image)?;
     Ok(Operation::AlterReassignment(alter))
 }
 

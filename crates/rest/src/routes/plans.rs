@@ -110,7 +110,7 @@ async fn plan_reassignments(
     let task = tokio::task::spawn_blocking(move || {
         let image = &view.image;
         let planned = to_request(image, &request).and_then(|request| {
-            let assessment = assess(image, &app.jobs.current(image), &sizes, &request)?;
+            let assessment = assess(image, &sizes, &request)?;
             Ok((summary(image, &sizes, &assessment), assessment.moves))
         });
         (planned, permit)

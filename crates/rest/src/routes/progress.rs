@@ -8,7 +8,7 @@ use axum::response::Response;
 use dmq_api::rest::jobs::JobWait;
 use dmq_api::rest::progress::{CordonedBroker, MoveProgress, Progress, Wait, WaitReason};
 use dmq_api::rest::query::Consistency;
-use dmq_metadata::moves::{Jobs, MoveJob};
+use dmq_metadata::moves::MoveJob;
 use dmq_metadata::reassignment::{awaited_brokers, waits};
 use dmq_metadata::{BrokerId, Image, Partition};
 use dmq_runtime::brokers::{Copies, Snapshot};
@@ -59,11 +59,11 @@ async fn get_progress(
     let read = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app.handle.read(read).await?;
     let copies = app.brokers.copies(&view.image).await;
-    let (jobs, all) = (app.jobs.current(&view.image), query.all == Some(true));
-    scan(view, move |image| progress(image, &copies, &jobs, all)).await
+    let all = query.all == Some(true);
+    scan(view, move |image| progress(image, &copies, all)).await
 }
 
-fn progress(image: &Image, copies: &Copies, jobs: &Jobs, all: bool) -> Progress {
+fn progress(image: &Image, copies: &Copies, all: bool) -> Progress {
     let mut progress = Progress::default();
     progress.unknown_reason = copies.sizes.unknown_reason().map(str::to_owned);
     progress.copy = copies.total(image);
@@ -79,7 +79,7 @@ fn progress(image: &Image, copies: &Copies, jobs: &Jobs, all: bool) -> Progress 
         .into_iter()
         .take(if all { usize::MAX } else { MOVES_MAX });
     progress.moves = first
-        .map(|it| describe(image, copies, it, jobs.running(it.key())))
+        .map(|it| describe(image, copies, it, image.jobs().running(it.key())))
         .collect();
     let cordoned = image.cordoned_brokers().into_iter();
     progress.cordoned_brokers = (cordoned.filter(|id| image.has_replicas_on(*id)))

@@ -159,11 +159,11 @@ fn too_many_keys(handle: &Handle, write: &KeyedWrite, mut rejection: Rejection) 
 }
 
 /// Rejects a command that needs a higher feature level. Levels never decrease, so only a rejection
-/// has to be confirmed with a linearizable read. Level 0 is let through, because the controller
-/// holds commands until the initial level has been set.
+/// has to be confirmed with a linearizable read. Below the lowest level it is let through, because
+/// the controller holds commands until it has raised the level.
 async fn check_level(handle: &Handle, request: &CommandRequest) -> Result<(), ApiError> {
     let level = handle.view().image.feature_level();
-    if level == FeatureLevel::ZERO || request.command.check_level(level).is_ok() {
+    if level < FeatureLevel::MIN || request.command.check_level(level).is_ok() {
         return Ok(());
     }
     let view = handle.read(linearizable(request)).await?;

@@ -115,7 +115,9 @@ async fn only_an_admin_reads_the_events_of_credentials() {
 #[tokio::test]
 async fn only_an_admin_can_name_what_it_acts_for() {
     let (server, _directory) = server();
-    server.member.reset_to_level(dmq_metadata::FeatureLevel(5));
+    server
+        .member
+        .reset_to_level(dmq_metadata::FeatureLevel::MAX);
     let long = "x".repeat(255);
     for (role, origin, status) in [
         ("writer", "DmqTopic/a", 403),

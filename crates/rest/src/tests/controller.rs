@@ -1,10 +1,8 @@
 //! Tests the controller's routes for partitions, configs, features, batches and request outcomes.
 
 use dmq_api::rest::header::FORWARDED_BY;
-use dmq_metadata::{FeatureLevel, TopicId, fixtures};
 use dmq_runtime::handle::Member as _;
 use serde_json::{Value, json};
-use uuid::Uuid;
 
 use super::fake::{TestResponse, TestServer, request_with};
 use crate::auth::PeerAddr;
@@ -158,26 +156,6 @@ async fn reassignment_is_listed_until_completed_or_cancelled() {
         late["results"][0]["error"]["code"],
         "NO_REASSIGNMENT_IN_PROGRESS"
     );
-}
-
-#[tokio::test]
-async fn level_8_rejects_a_reassignment_that_would_drop_an_uncompared_replica() {
-    let (server, id) = (TestServer::new(), TopicId(Uuid::from_u128(100)));
-    let cluster = fixtures::offline_move(FeatureLevel(8), "orders", id);
-    server.member.reset_to(cluster.image);
-    let cancel = json!({ "topicName": "orders", "partitionId": 0 });
-    let change = json!({ "topicName": "orders", "partitionId": 0, "replicas": [1, 3] });
-    for (method, item) in [("DELETE", &cancel), ("PUT", &change)] {
-        let body = json!({ "partitions": [item] });
-        let response = ok(&server, method, "/reassignments", body).await;
-        let code = &response["results"][0]["error"]["code"];
-        assert_eq!(code, "INVALID_REPLICA_ASSIGNMENT", "{method}");
-    }
-    let body = json!({ "then": [{ "reassign": change }] }).to_string();
-    let response = server.json("POST", "/txn", &body).await;
-    response.assert_problem(422, "INVALID_REPLICA_ASSIGNMENT");
-    let row = server.get("/topics/orders/partitions/0").await.json();
-    assert_eq!(row["replicas"], json!([1, 2, 3]));
 }
 
 #[tokio::test]
@@ -541,21 +519,4 @@ async fn pinned_listing_reads_every_page_from_the_same_log_index() {
         );
         assert_eq!(server.get(&format!("{path}atIndex=2")).await.status, 410);
     }
-}
-
-#[tokio::test]
-async fn unsupported_route_reports_the_required_feature_level() {
-    let server = TestServer::new();
-    server.member.reset_to_level(FeatureLevel(3));
-    let got = send(
-        &server,
-        "POST",
-        "/topics:batch",
-        json!({ "operations": [creation("a")] }),
-    )
-    .await;
-    assert!(
-        got.text.contains("UNSUPPORTED_VERSION") && got.text.contains("level 4"),
-        "{got:?}"
-    );
 }

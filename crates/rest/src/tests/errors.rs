@@ -4,9 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use dmq_api::problem::Problem;
 use dmq_api::status::Code;
-use dmq_metadata::{
-    DirectoryId, FeatureLevel, LogIndex, MemberId, NodeId, Rejection, RejectionCode, Term,
-};
+use dmq_metadata::{DirectoryId, LogIndex, MemberId, NodeId, Rejection, RejectionCode, Term};
 use dmq_raft::Configuration;
 use dmq_replica::{Membership, RequestError};
 use dmq_runtime::handle::HandleError;
@@ -115,18 +113,6 @@ async fn state_machine_rejections_carry_index_and_term() {
         assert_eq!(got.header("x-metadata-term"), Some("7"), "{got:?}");
         assert!(got.header("x-metadata-index").is_some(), "{got:?}");
     }
-}
-
-#[tokio::test]
-async fn command_above_the_feature_level_never_reaches_the_log() {
-    let server = TestServer::new();
-    server.member.reset_to_level(FeatureLevel(2));
-    let error = "DELETE /brokers/101\n422 UNSUPPORTED_VERSION command: is 'UNREGISTER_BROKER' ... requires feature level 3, but the cluster is at level 2";
-    let rejected = check(&server, error).await;
-    assert_eq!(rejected[0].json()["retriable"], false);
-    assert!(server.member.proposed.lock().unwrap().is_empty());
-    let reads = server.member.reads.lock().unwrap();
-    assert!(reads[0].linearizable);
 }
 
 #[tokio::test]
@@ -478,7 +464,6 @@ async fn local_reads_succeed_without_a_quorum() {
         "/quorum",
         "/quorum/events",
         "/quorum/health",
-        "/quorum/health/events",
         "//readyz",
         "//metrics",
     ] {

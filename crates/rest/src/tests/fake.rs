@@ -421,7 +421,7 @@ pub(super) fn leader_status() -> PublishedStatus {
             Arc::new(Configuration::of_voters([1, 2, 3].map(member))),
         ),
         committed_membership_index: LogIndex(1),
-        feature_level: FeatureLevel(1),
+        feature_level: FeatureLevel::MAX,
         ready: true,
         readable: true,
         peers: vec![peer(2, 42, 3), peer(3, 0, u32::MAX)],

@@ -3,7 +3,7 @@
 use dmq_api::rest::history::HistoryPage;
 use dmq_metadata::events::{EventKind, EventSubject};
 use dmq_metadata::fixtures::set;
-use dmq_metadata::{Command, FeatureLevel, RecordEvent, Scope};
+use dmq_metadata::{Command, RecordEvent, Scope};
 
 use super::broker_health::cluster;
 use super::fake::TestServer;
@@ -86,8 +86,6 @@ async fn response_says_how_far_back_it_reaches() {
     assert!(truncated.len() == 1 && truncated[0].dropped > 0);
     let other = page(&server, "kind=TOPIC_DELETED").await;
     assert!(other.truncated.is_empty() && other.starts_at_ms.is_some());
-    server.member.reset_to_level(FeatureLevel(8));
-    assert_eq!(page(&server, "").await, HistoryPage::default());
 }
 
 #[tokio::test]

@@ -1,14 +1,11 @@
-//! Tests the routes of move jobs with their runner, which keeps them in memory below level 8.
+//! Tests the routes of move jobs with their runner.
 
 use std::time::{Duration, Instant};
 
 use dmq_api::client::Client;
 use dmq_api::rest::jobs::{JobState, JobUpdate};
 use dmq_api::rest::progress::WaitReason;
-use dmq_metadata::{
-    BrokerId, Command, ControllerRegistration, FeatureLevel, NodeId, PartitionId,
-    RegisterController,
-};
+use dmq_metadata::{BrokerId, FeatureLevel, PartitionId};
 use dmq_replica::RequestError;
 use dmq_runtime::brokers::{BrokerClient, Report, Space};
 use dmq_runtime::handle::{HandleError, Member};
@@ -16,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::controller_port::follows;
 use super::events::served_as;
-use super::fake::{TestServer, member, request_with};
+use super::fake::{TestServer, request_with};
 use super::plans::{PLAN, expect};
 use super::sizes::{create, id, reassign};
 use crate::Surface;
@@ -26,9 +23,9 @@ const JOBS: &str = "/move-jobs";
 const GB: u64 = 1_000_000_000;
 
 /// Creates brokers 1 to 3, and the topic `t` with two partitions on broker 1.
-fn cluster(level: FeatureLevel, sizes: BrokerClient) -> TestServer {
+fn cluster(sizes: BrokerClient) -> TestServer {
     let server = TestServer::with_settings(&[], |settings| settings.brokers = sizes);
-    server.member.reset_to_level(level);
+    server.member.reset_to_level(FeatureLevel::MAX);
     for id in 1..=3 {
         server.member.broker(id);
     }
@@ -79,43 +76,41 @@ async fn until(server: &TestServer, path: &str, part: &str) -> Value {
 }
 
 #[tokio::test]
-async fn job_is_paused_resumed_throttled_and_cancelled_at_either_level() {
-    for level in [FeatureLevel(7), FeatureLevel::MAX] {
-        let (server, mut request) = (cluster(level, BrokerClient::default()), drain());
-        request["submissionId"] = json!(id(9).0);
-        let path = submit(&server, &request).await;
-        let job = until(&server, &path, "CATCHING_UP").await;
-        assert_eq!(job["durable"], level == FeatureLevel::MAX);
-        assert_eq!(job["description"], "drain broker 1");
-        let progress = server.get("/reassignments/progress?all=true").await.json();
-        assert_eq!(progress["moves"][0]["jobId"], job["id"]);
-        assert_eq!(progress["waitingFor"], job["waitingFor"]);
+async fn job_is_paused_resumed_throttled_and_cancelled() {
+    let (server, mut request) = (cluster(BrokerClient::default()), drain());
+    request["submissionId"] = json!(id(9).0);
+    let path = submit(&server, &request).await;
+    let job = until(&server, &path, "CATCHING_UP").await;
+    assert_eq!(job["durable"], true);
+    assert_eq!(job["description"], "drain broker 1");
+    let progress = server.get("/reassignments/progress?all=true").await.json();
+    assert_eq!(progress["moves"][0]["jobId"], job["id"]);
+    assert_eq!(progress["waitingFor"], job["waitingFor"]);
 
-        expect(&server, "PATCH", &path, &json!({"state": "PAUSED"})).await;
-        expect(&server, "PATCH", &path, &json!({"throttle": 5000})).await;
-        until(&server, "/reassignments/throttles", "5000").await;
-        let metrics = server.get("//metrics").await.text;
-        assert!(metrics.contains("dmq_controller_move_jobs{state=\"paused\"} 1\n"));
-        for (request, state) in [(request, "PAUSED"), (drain(), "RUNNING")] {
-            assert_eq!(submit(&server, &request).await, path);
-            let job = server.get(&path).await.json();
-            assert_eq!(json!([job["state"], job["throttle"]]), json!([state, 5000]));
-        }
-
-        for _ in 0..2 {
-            expect(&server, "PATCH", &path, &json!({"state": "CANCELLED"})).await;
-            until(&server, &path, "CANCELLED").await;
-        }
-        let left = server.get("/reassignments/progress").await.json();
-        assert_eq!(json!([left["moves"], left["throttles"]]), json!([[], []]));
-        let resumed = server.json("PATCH", &path, r#"{"state":"RUNNING"}"#).await;
-        resumed.assert_problem(409, "CONFLICT");
+    expect(&server, "PATCH", &path, &json!({"state": "PAUSED"})).await;
+    expect(&server, "PATCH", &path, &json!({"throttle": 5000})).await;
+    until(&server, "/reassignments/throttles", "5000").await;
+    let metrics = server.get("//metrics").await.text;
+    assert!(metrics.contains("dmq_controller_move_jobs{state=\"paused\"} 1\n"));
+    for (request, state) in [(request, "PAUSED"), (drain(), "RUNNING")] {
+        assert_eq!(submit(&server, &request).await, path);
+        let job = server.get(&path).await.json();
+        assert_eq!(json!([job["state"], job["throttle"]]), json!([state, 5000]));
     }
+
+    for _ in 0..2 {
+        expect(&server, "PATCH", &path, &json!({"state": "CANCELLED"})).await;
+        until(&server, &path, "CANCELLED").await;
+    }
+    let left = server.get("/reassignments/progress").await.json();
+    assert_eq!(json!([left["moves"], left["throttles"]]), json!([[], []]));
+    let resumed = server.json("PATCH", &path, r#"{"state":"RUNNING"}"#).await;
+    resumed.assert_problem(409, "CONFLICT");
 }
 
 #[tokio::test]
 async fn job_runs_the_previewed_moves_and_fails_if_one_is_cancelled() {
-    let (server, mut request) = (cluster(FeatureLevel::MAX, BrokerClient::default()), drain());
+    let (server, mut request) = (cluster(BrokerClient::default()), drain());
     request["moves"] = expect(&server, "POST", PLAN, &request["plan"]).await.json()["moves"].take();
     // The planner would give each broker one replica.
     (request["moves"][0]["to"], request["moves"][1]["to"]) = (json!([3]), json!([3]));
@@ -138,13 +133,13 @@ async fn job_runs_the_previewed_moves_and_fails_if_one_is_cancelled() {
     expect(&server, "DELETE", "/reassignments/throttles", &json!({})).await;
     let job = server.get(&path).await.json();
     assert_eq!(job["state"], "FAILED");
-    let events = until(&server, "/quorum/health/events", "another client").await;
-    assert_eq!(events["moves"][0]["jobId"], job["id"]);
+    let events = until(&server, "/events?kind=JOB_FAILED", "another client").await;
+    assert_eq!(events["events"][0]["jobId"], job["id"]);
 }
 
 #[tokio::test]
 async fn job_counts_its_pending_bytes_and_names_the_disk_that_it_waits_for() {
-    let server = cluster(FeatureLevel::MAX, sizes());
+    let server = cluster(sizes());
     let entries = [0, 1].map(|it| json!({"topic": "t", "partition": it, "replicas": [it + 2]}));
     let mut request =
         json!({"plan": {"goal": "ASSIGNMENTS", "assignments": entries}, "acceptedChecks": []});
@@ -165,10 +160,10 @@ async fn job_counts_its_pending_bytes_and_names_the_disk_that_it_waits_for() {
 
 #[tokio::test]
 async fn guard_reverts_a_copy_without_a_job_and_reports_it() {
-    let server = cluster(FeatureLevel::MAX, sizes());
+    let server = cluster(sizes());
     reassign(&server, "t", 0, &[2]).await;
     reassign(&server, "t", 1, &[3]).await;
-    until(&server, "/quorum/health/events", "reverted the move of t:1").await;
+    until(&server, "/events?topic=t", "was about to fill").await;
     let left = server.get("/reassignments/progress").await.json();
     assert_eq!(
         json!([left["movingPartitions"], left["moves"][0]["partitionId"]]),
@@ -178,7 +173,7 @@ async fn guard_reverts_a_copy_without_a_job_and_reports_it() {
 
 #[tokio::test]
 async fn invalid_request_leaves_no_job() {
-    let server = cluster(FeatureLevel(5), BrokerClient::default());
+    let server = cluster(BrokerClient::default());
     for (key, value, field) in [
         ("waveSize", json!(0), "waveSize"),
         ("perBroker", json!(501), "perBroker"),
@@ -227,7 +222,7 @@ async fn invalid_request_leaves_no_job() {
 
 #[tokio::test]
 async fn follower_forwards_a_plan_that_is_larger_than_other_bodies() {
-    let controller = cluster(FeatureLevel::MAX, BrokerClient::default());
+    let controller = cluster(BrokerClient::default());
     let (url, _stop) = served_as(&controller, Surface::Full).await;
     let follower = TestServer::with_peers(None, &[&url]);
     follower.member.broker(1);
@@ -275,36 +270,8 @@ async fn resume_takes_no_idempotency_key_and_is_not_retried() {
 }
 
 #[tokio::test]
-async fn follower_below_level_8_asks_only_a_controller_that_can_have_jobs() {
-    let controller = cluster(FeatureLevel(7), BrokerClient::default());
-    let (url, _stop) = served_as(&controller, Surface::Full).await;
-    let follower = TestServer::with_peers(None, &[&url]);
-    follower.member.reset_to_level(FeatureLevel(7));
-    follows(&follower, Some(2));
-    for (supported, brokers) in [(7, 0), (8, 3)] {
-        let registration = Some(ControllerRegistration {
-            directory_id: member(2).directory,
-            url: url.clone(),
-            level_min: FeatureLevel::MIN,
-            level_max: FeatureLevel(supported),
-        });
-        let register = RegisterController {
-            node_id: NodeId(2),
-            registration,
-        };
-        follower
-            .member
-            .commit(Command::RegisterController(register));
-        assert_eq!(
-            follower.get("/broker-health").await.json()["brokers"],
-            brokers
-        );
-    }
-}
-
-#[tokio::test]
 async fn job_shows_the_error_of_a_step_that_keeps_failing() {
-    let server = cluster(FeatureLevel::MAX, BrokerClient::default());
+    let server = cluster(BrokerClient::default());
     submit(&server, &drain()).await;
     expect(&server, "DELETE", "/topics/t", &json!({})).await;
     server
@@ -323,10 +290,7 @@ async fn job_shows_the_error_of_a_step_that_keeps_failing() {
 async fn large_job_has_the_bytes_of_all_its_moves() {
     let logs = (0..2_000).map(|it| ((id(1), PartitionId(it)), GB));
     let reports = [(BrokerId(1), Report::new(logs.collect(), None))];
-    let server = cluster(
-        FeatureLevel::MAX,
-        BrokerClient::fixed(reports.into_iter().collect()),
-    );
+    let server = cluster(BrokerClient::fixed(reports.into_iter().collect()));
     create(&server, 1, "large", &vec![&[1][..]; 2_000]);
     let mut request = drain();
     request["plan"]["topics"] = json!(["large"]);

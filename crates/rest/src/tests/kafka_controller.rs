@@ -141,7 +141,7 @@ async fn kafka_is_enabled_only_by_a_caught_up_controller_with_a_listener_at_leve
         |server| server.publish(|status| status.role = Role::Follower),
         |server| server.publish(|status| status.term = Term(8)),
         |server| server.publish(|status| status.stopping = true),
-        |server| server.member.reset_to_level(FeatureLevel(5)),
+        |server| server.publish(|status| status.feature_level = FeatureLevel::ZERO),
     ];
     for (at, obstacle) in obstacles.into_iter().enumerate() {
         let server = server();
@@ -218,15 +218,6 @@ async fn kafka_rejection_raises_an_alarm_and_stays_out_of_the_log() {
 #[tokio::test]
 async fn kafka_listener_alarm_names_its_cause() {
     let server = server();
-    server.member.reset_to_level(FeatureLevel(5));
-    assert!(alarm(&server, None).contains("dmqctl features set --level 6"));
-    server.publish(|status| status.ready = false);
-    assert_eq!(alarm(&server, None), "");
-    server.publish(|status| status.ready = true);
-    listen(&server, 1, None);
-    assert_eq!(alarm(&server, None), "");
-
-    server.member.reset_to_level(FeatureLevel::MAX);
     listen(&server, 1, Some(9193));
     reconciled(&server).await;
     assert_eq!(alarm(&server, None), "");
@@ -234,6 +225,9 @@ async fn kafka_listener_alarm_names_its_cause() {
     assert!(alarm(&server, None).contains("leader epoch"));
     listen(&server, 1, None);
     assert!(alarm(&server, None).contains("set `kafka.port`"));
+    server.publish(|status| status.ready = false);
+    assert_eq!(alarm(&server, None), "");
+    server.publish(|status| status.ready = true);
     server.publish(|status| status.configuration.1 = Configuration::of_voters([member(2)]).into());
     assert_eq!(alarm(&server, None), "");
 }

@@ -78,19 +78,20 @@ async fn unclean_election_metric_ignores_clean_elections() {
 #[tokio::test]
 async fn feature_upgrade_dry_run_names_the_voter_that_lacks_support() {
     let server = TestServer::new();
-    server.member.reset_to_level(FeatureLevel(3));
+    server.member.reset_to_level(FeatureLevel::MIN);
     let row = |id, level| ReportRow {
         member: member(id),
         hashes: Vec::new(),
-        features: (FeatureLevel(1), FeatureLevel(level)),
+        features: (FeatureLevel::ZERO, FeatureLevel(level)),
         projection_healthy: true,
         log_blocked: false,
         holds_back: false,
         alarms: Vec::new(),
         budgets: Vec::new(),
     };
-    let (path, body) = ("/features?validateOnly=true", json!({ "featureLevel": 4 }));
-    server.publish(|status| status.rows = vec![row(1, 4), row(2, 4), row(3, 3)]);
+    let (path, body) = ("/features?validateOnly=true", json!({ "featureLevel": 11 }));
+    server.publish(|status| status.rows = vec![row(1, 11), row(2, 11), row(3, 10)]);
+    server.publish(|status| status.feature_level = FeatureLevel::MIN);
     let problem = send(&server, "PUT", path, body.clone())
         .await
         .assert_problem(503, "UNAVAILABLE");
@@ -98,9 +99,9 @@ async fn feature_upgrade_dry_run_names_the_voter_that_lacks_support() {
     let third = &server.get("/quorum").await.json()["nodes"][2];
     assert_eq!(
         (&third["id"], &third["supportedMax"]),
-        (&json!(3), &json!(3))
+        (&json!(3), &json!(10))
     );
-    server.publish(|status| status.rows[2] = row(3, 4));
+    server.publish(|status| status.rows[2] = row(3, 11));
     ok(&server, "PUT", path, body).await;
-    assert_eq!(server.get("/features").await.json()["featureLevel"], 3);
+    assert_eq!(server.get("/features").await.json()["featureLevel"], 10);
 }

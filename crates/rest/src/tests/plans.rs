@@ -1,7 +1,6 @@
 //! Tests cordons, broker load, reassignment plans and the list of throttles.
 
 use dmq_api::rest::plans::{Load, PlanResponse};
-use dmq_metadata::FeatureLevel;
 use dmq_runtime::handle::Handle;
 use serde_json::{Value, json};
 
@@ -68,16 +67,6 @@ async fn cordon_is_idempotent_and_keeps_new_replicas_away() {
         let unknown = server.json(method, "/brokers/9/cordon", "").await;
         unknown.assert_problem(404, "BROKER_ID_NOT_REGISTERED");
     }
-}
-
-#[tokio::test]
-async fn cordon_requires_level_6_but_load_does_not() {
-    let server = TestServer::new();
-    server.member.reset_to_level(FeatureLevel(5));
-    server.member.broker(1);
-    let got = server.json("PUT", "/brokers/1/cordon", "").await;
-    got.assert_problem(422, "UNSUPPORTED_VERSION");
-    assert_eq!(load(&server, "cordoned").await, json!([false]));
 }
 
 #[tokio::test]

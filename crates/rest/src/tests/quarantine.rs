@@ -98,19 +98,6 @@ async fn verdict_counts_the_partitions_that_wait_for_a_release() {
 }
 
 #[tokio::test]
-async fn quarantine_and_its_preview_require_level_8() {
-    let server = TestServer::new();
-    server.member.reset_to_level(FeatureLevel(7));
-    server.member.broker(1);
-    for (method, path) in [("PUT", PATH), ("PUT", PREVIEW), ("DELETE", PATH)] {
-        server
-            .json(method, path, "{}")
-            .await
-            .assert_problem(422, "UNSUPPORTED_VERSION");
-    }
-}
-
-#[tokio::test]
 async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
     let server = cluster().await;
     let symptom = Symptom::StuckFetch;
@@ -120,8 +107,8 @@ async fn suspect_is_reported_with_its_evidence_obstacle_and_next_step() {
         (Obstacle::SeveralSuspects, "brokers list", true),
         (Obstacle::Frozen, "kafka status", true),
         (
-            Obstacle::FeatureLevel(FeatureLevel::QUARANTINES),
-            "brokers get 1",
+            Obstacle::FeatureLevel(FeatureLevel::KEPT_LEADERS),
+            "brokers quarantine 1 --dry-run",
             true,
         ),
         (Obstacle::ReportOnly, "brokers quarantine 1 --dry-run", true),

@@ -92,13 +92,3 @@ async fn voter_without_an_address_is_counted_in_metrics() {
         server.publish(|status| status.contacts.entry(member(3)).or_default().peer_address = None);
     }
 }
-
-#[tokio::test]
-async fn registration_requires_feature_level_5() {
-    let server = TestServer::new();
-    server.publish(|status| status.rows = vec![row(1, 5)]);
-    server.member.reset_to_level(FeatureLevel(4));
-    assert_eq!(register(&server), []);
-    server.member.reset_to_level(FeatureLevel(5));
-    assert_eq!(register(&server), [(1, true)]);
-}

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use dmq_controller::incarnation;
 use dmq_metadata::events::{EventKind, EventSubject, Evidence, History};
-use dmq_metadata::{Command, FeatureLevel, Image, MemberId, NodeId, RecordEvent, Scope};
+use dmq_metadata::{Command, Image, MemberId, NodeId, RecordEvent, Scope};
 use dmq_replica::Status;
 use dmq_settings::quorum::MemberState;
 
@@ -20,16 +20,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 
 /// `survivor` is this node, if a forced recovery has created its data directory.
 pub(super) async fn run(tenure: Tenure, health: Arc<Health>, survivor: Option<NodeId>) {
-    // A new quorum gets its level just after its first election. If the level is raised later in a
-    // tenure, the election predates the history.
-    let level = tenure.handle.status().feature_level;
-    let is_elected = level == FeatureLevel::ZERO || level >= FeatureLevel::EVENTS;
-    let mut statuses = tenure.handle.watch_status();
-    let has_level = statuses.wait_for(|it| it.feature_level >= FeatureLevel::EVENTS);
-    if has_level.await.is_err() {
-        return;
-    }
-    while let Err(error) = follow(&tenure, &health, is_elected, survivor).await {
+    while let Err(error) = follow(&tenure, &health, survivor).await {
         tracing::debug!(%error, "failed to record an event; retrying");
         tokio::time::sleep(INTERVAL).await;
     }
@@ -39,15 +30,14 @@ pub(super) async fn run(tenure: Tenure, health: Arc<Health>, survivor: Option<No
 async fn follow(
     tenure: &Tenure,
     health: &Health,
-    is_elected: bool,
     survivor: Option<NodeId>,
 ) -> Result<(), HandleError> {
     let handle = &tenure.handle;
     let view = handle.view();
-    let events = is_elected.then(|| of_election(&handle.status(), &view.image, survivor));
+    let events = of_election(&handle.status(), &view.image, survivor);
     let mut recorded = lost_members(view.image.history());
     drop(view);
-    for (event, text) in events.into_iter().flatten() {
+    for (event, text) in events {
         let subject = event.subject.clone();
         let evidence = vec![Evidence { subject, text }];
         tenure

@@ -2,15 +2,15 @@
 
 mod turn;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dmq_api::rest::jobs::MoveEvent;
 use dmq_controller::jobs::{
-    Action, Board, Observations, Pause, Purpose, Refresh, Scheduler, barrier, rejected,
+    Action, Observations, Pause, Purpose, Refresh, Wait, barrier, observe, rejected,
 };
-use dmq_metadata::moves::{JobId, JobSpec, Jobs, MoveJob};
-use dmq_metadata::{Command, Image, Principal, Rejection, Term};
+use dmq_metadata::moves::{JobId, JobSpec, MoveJob};
+use dmq_metadata::{Command, Principal, Rejection, Term};
 use dmq_rebalance::assessment::{PlanRequest, assess};
 use dmq_rebalance::jobs::{self, Observed, Reason};
 use dmq_replica::RequestError;
@@ -22,7 +22,6 @@ use self::turn::{TermScheduler, Turn};
 use super::{Moment, Tenure};
 use crate::brokers::{BrokerClient, Snapshot, blocking, uptime};
 use crate::handle::{Handle, HandleError};
-use crate::health::legacy::MoveEvents;
 
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -33,7 +32,6 @@ const SHORT_PAUSE: Pause = Pause {
 /// The backoff after a plan that was not stored.
 const BACKOFF: Duration = Duration::from_secs(1);
 
-/// Below feature level 8, a write must be awaited to the end, or the job in memory misses its edit.
 pub struct JobRunner {
     handle: Handle,
     brokers: BrokerClient,
@@ -48,10 +46,9 @@ pub struct JobRunner {
 /// What requests read without waiting for a turn.
 #[derive(Default)]
 struct Published {
-    /// The term to which the board belongs.
+    /// The term in which the waits were decided.
     term: Option<Term>,
-    board: Board,
-    events: MoveEvents,
+    waits: BTreeMap<JobId, Wait>,
 }
 
 impl JobRunner {
@@ -75,24 +72,9 @@ impl JobRunner {
         .await;
     }
 
-    /// Returns the jobs, wherever they are kept.
-    pub fn current(&self, image: &Image) -> Jobs {
-        self.read(|board| board.jobs(image).clone())
-    }
-
-    /// Whether the jobs are in the log, and so survive a failover.
-    pub fn is_durable(&self, image: &Image) -> bool {
-        self.read(|board| board.is_durable(image))
-    }
-
     /// Returns what a job waits for, or the error after which it waits to retry.
     pub fn wait_reason(&self, id: JobId) -> Option<Result<Reason, String>> {
-        self.read(|board| board.waits.get(&id).map(|it| it.reason.clone()))
-    }
-
-    /// Returns the latest reverts and failures, oldest first.
-    pub fn events(&self) -> Vec<MoveEvent> {
-        self.published.borrow().events.to_vec()
+        self.wait(id).map(|wait| wait.reason)
     }
 
     /// Assesses a plan, and stores it in a new job or in the unfinished one with the same goal.
@@ -102,21 +84,14 @@ impl JobRunner {
         request: PlanRequest,
     ) -> Result<JobId, HandleError> {
         let _planner = self.planner.lock().await;
-        // No other controller can commit an entry at this index, even if it knows none of our jobs.
         let owner = spec.owner.clone();
+        // No other controller can commit an entry at this index, so the ID is unique.
         let new_id = JobId(turn::propose(&self.handle, &owner, &[], barrier()).await?.0);
-        let (mut turn, ()) = self.turn().await.decide(Scheduler::replicate).await?;
-        turn.commit_backlog().await;
-        drop(turn);
-        if let Some(job) =
-            jobs::submitted(&self.current(&self.handle.view().image), spec.submission)
-        {
+        if let Some(job) = jobs::submitted(self.handle.view().image.jobs(), spec.submission) {
             return Ok(job.id);
         }
         let sizes = self.brokers.fresh_sizes().await;
-        let plan = self.observe(sizes, move |it| {
-            assess(it.image, it.jobs, it.sizes, &request)
-        });
+        let plan = self.observe(sizes, move |it| assess(it.image, it.sizes, &request));
         let plan = plan.await?.map_err(rejected)?;
         spec.throttle = plan.throttle;
         let mut turn = self.turn().await;
@@ -125,12 +100,6 @@ impl JobRunner {
             jobs::submit(new_id, spec, &plan, it, budget)
         });
         let (id, writes) = writes.await?.map_err(rejected)?;
-        let level = self.handle.view().image.feature_level();
-        for write in &writes {
-            if !matches!(write, Command::EditMoveJob(_)) {
-                write.check_level(level).map_err(rejected)?;
-            }
-        }
         turn.scheduler().start_planning(id);
         let term = turn.term();
         drop(turn);
@@ -145,12 +114,12 @@ impl JobRunner {
         account: &Principal,
         decide: impl FnOnce(Observed<'_>) -> Result<Vec<Command>, Rejection> + Send + 'static,
     ) -> Result<bool, HandleError> {
-        let mut turn = self.turn().await;
+        let _turn = self.turn().await;
         let writes = self.observe(self.brokers.latest_sizes(), decide).await?;
         let writes = writes.map_err(rejected)?;
         let has_any = !writes.is_empty();
         for write in writes {
-            turn.commit(account, &[], write).await?;
+            turn::propose(&self.handle, account, &[], write).await?;
             self.wake.notify_one();
         }
         Ok(has_any)
@@ -160,18 +129,13 @@ impl JobRunner {
     pub async fn settle(&self, id: Option<JobId>) {
         let started = uptime();
         self.wake.notify_one();
-        let is_settled = |board: &Board| {
+        let has_waited = |id| self.wait(id).is_some_and(|wait| wait.decided_at >= started);
+        let is_settled = || {
             let view = self.handle.view();
-            let has_waited = |id| {
-                board
-                    .waits
-                    .get(&id)
-                    .is_some_and(|it| it.decided_at >= started)
-            };
-            let mut unfinished = board.jobs(&view.image).unfinished();
+            let mut unfinished = view.image.jobs().unfinished();
             unfinished.all(|job| id.is_some_and(|id| id != job.id) || has_waited(job.id))
         };
-        while !self.read(is_settled) && uptime() < started + SETTLE_TIMEOUT {
+        while !is_settled() && uptime() < started + SETTLE_TIMEOUT {
             sleep(POLL_INTERVAL).await;
         }
     }
@@ -276,11 +240,11 @@ impl JobRunner {
         writes: Vec<Command>,
     ) -> Result<(), HandleError> {
         for write in writes {
-            let mut turn = self.turn().await;
+            let turn = self.turn().await;
             if turn.term() != term {
                 return Err(RequestError::LeaderChanged.into());
             }
-            turn.commit(account, &[], write).await?;
+            turn::propose(&self.handle, account, &[], write).await?;
         }
         Ok(())
     }
@@ -297,8 +261,7 @@ impl JobRunner {
         decide: impl FnOnce(Observed<'_>) -> T + Send + 'static,
     ) -> Result<T, HandleError> {
         let moment = Moment::of(&self.handle);
-        let board = self.read(Board::clone);
-        let decided = blocking(move || decide(board.observe(moment.local(), &sizes)));
+        let decided = blocking(move || decide(observe(moment.local(), &sizes)));
         decided.await.map_err(HandleError::Internal)
     }
 
@@ -306,17 +269,15 @@ impl JobRunner {
         Turn::new(self, Arc::clone(&self.scheduler).lock_owned().await)
     }
 
-    fn read<T>(&self, read: impl FnOnce(&Board) -> T) -> T {
-        let term = self.led_term();
-        let published = self.published.borrow();
-        if published.term == term {
-            read(&published.board)
-        } else {
-            read(&Board::default())
-        }
+    fn wait(&self, id: JobId) -> Option<Wait> {
+        let (term, published) = (self.led_term(), self.published.borrow());
+        published
+            .waits
+            .get(&id)
+            .filter(|_| published.term == term)
+            .cloned()
     }
 
-    /// The jobs in memory last for as long as this node leads, which is longer than its tenure.
     fn led_term(&self) -> Option<Term> {
         let status = self.handle.status();
         status.is_leader().then_some(status.term)

@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use dmq_kafka::auth::Policy;
 use dmq_metadata::kafka::Voter;
-use dmq_metadata::{
-    Command, EnableKafka, FeatureLevel, Image, MemberId, Rejection, SetKafkaVoters,
-};
+use dmq_metadata::{Command, EnableKafka, Image, MemberId, Rejection, SetKafkaVoters};
 use dmq_replica::{AlarmKind, DriverInput, HeldBroker, RequestError};
 use dmq_settings::table::KAFKA_NODE_ID_BASE;
 
@@ -22,8 +20,6 @@ use crate::status::{PublishedStatus, has_confirmed};
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Delay before retrying a command that failed or would be rejected.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// The lowest feature level at which a cluster can serve Kafka.
-const LEVEL: FeatureLevel = FeatureLevel::DATA_PROTECTION;
 
 /// Runs forever, on every node. `config` is `None` if this node has no listener. Such a node never
 /// enables Kafka, but it still maintains the voters when it leads.
@@ -83,9 +79,6 @@ pub async fn reconcile(handle: &Handle, id_base: Option<i32>) -> Result<Duration
 /// Returns the command that enables Kafka, or that brings the stored voters in line with the
 /// members.
 pub fn due(status: &PublishedStatus, image: &Image, id_base: Option<i32>) -> Option<Command> {
-    if image.feature_level() < LEVEL {
-        return None;
-    }
     let stored = image.kafka_voters();
     // A node whose disk was replaced is briefly two members. The observer is listed last, and wins.
     let known = status
@@ -219,19 +212,14 @@ pub fn listener_alarm(
     if !status.ready {
         return None;
     }
-    let (own, level) = (status.identity.member, image.feature_level());
+    let own = status.identity.member;
     let has_listener = status.contacts.get(&own)?.kafka.is_some();
     let is_voter = status
         .configuration
         .1
         .all_voters()
         .any(|voter| *voter == own);
-    if has_listener && level > FeatureLevel::ZERO && level < LEVEL {
-        Some(format!(
-            "cannot serve Kafka brokers at feature level {level}; upgrade all nodes, then run \
-             `dmqctl features set --level {LEVEL}`"
-        ))
-    } else if has_listener && dmq_kafka::epoch::leader(status.term).is_none() {
+    if has_listener && dmq_kafka::epoch::leader(status.term).is_none() {
         Some(
             "cannot serve Kafka brokers, because the Raft term no longer fits in a Kafka leader \
              epoch, which allows 511 recoveries and about four million elections; move the topics \

@@ -25,14 +25,12 @@ pub async fn run_for_kafka(tenure: Tenure) {
 /// Appends a no-op entry whenever the image has had the same `position` for `interval`.
 async fn advance(tenure: Tenure, interval: Duration, position: fn(&Image) -> Option<u64>) {
     let handle = &tenure.handle;
-    let noop = Command::Noop(Noop);
     loop {
         let before = position(&handle.view().image);
         tokio::time::sleep(interval).await;
-        if handle.status().feature_level >= noop.since()
-            && before.is_some()
+        if before.is_some()
             && position(&handle.view().image) == before
-            && let Err(error) = tenure.commit(noop.clone()).await
+            && let Err(error) = tenure.commit(Command::Noop(Noop)).await
         {
             tracing::debug!(%error, "failed to append a no-op entry");
         }

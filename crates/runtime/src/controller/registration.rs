@@ -49,9 +49,6 @@ pub fn known(
 /// whose disk was replaced is briefly two members; the observer is listed last, so its registration
 /// wins.
 pub fn due(status: &PublishedStatus, image: &Image) -> Vec<RegisterController> {
-    if image.feature_level() < FeatureLevel::REGISTRATION {
-        return Vec::new();
-    }
     let mut wanted: BTreeMap<_, _> = image.controllers().map(|node| (node, None)).collect();
     for member in status.members() {
         wanted.extend(known(status, image, member).map(|known| (member.node, Some(known))));

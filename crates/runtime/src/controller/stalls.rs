@@ -6,7 +6,7 @@ use std::time::Duration;
 use dmq_controller::coordinators::CoordinatorTransfer;
 use dmq_controller::stalls::{Finding, Mode, Observations, StallDetector, TICK, Timeouts};
 use dmq_metadata::events::{EventKind, EventSubject, Evidence};
-use dmq_metadata::{Command, FeatureLevel, Image, RecordEvent};
+use dmq_metadata::{Command, Image, RecordEvent};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::{Controller, Tenure};
@@ -76,11 +76,8 @@ async fn detect(
         let decision;
         (detector, transfer, decision) = blocking(step).await?;
         let view = handle.view();
-        let new = publisher.findings(decision.findings, &view.image, now);
-        if view.image.feature_level() >= FeatureLevel::EVENTS {
-            for finding in new {
-                tokio::spawn(record(tenure.clone(), finding));
-            }
+        for finding in publisher.findings(decision.findings, &view.image, now) {
+            tokio::spawn(record(tenure.clone(), finding));
         }
         if let Some(command) = decision.command {
             tokio::spawn(commit(tenure.clone(), command));

@@ -39,6 +39,12 @@ pub enum HandshakeError {
     /// The caller used plaintext, but TLS is required.
     #[error("peer connections require TLS; set `tls.peers.mode` on the connecting node")]
     PlainText,
+    /// The peer cannot apply the entry with which a leader of this release raises the level.
+    #[error(
+        "node {0} runs a release before 0.6.0, which cannot share a quorum with this one; upgrade \
+         every node to 0.6.0 first, or stop all nodes and start them with the new release"
+    )]
+    Outdated(NodeId),
     #[error(
         "no common feature level: supported range is {ours:?}, but the peer supports {theirs:?}"
     )]
@@ -88,7 +94,8 @@ pub struct LocalPeer {
     pub url: String,
     pub rest_port: u16,
     pub kafka: Option<KafkaEndpoint>,
-    /// The range of feature levels that this binary supports.
+    /// The range of feature levels that this binary can apply. It includes those that are only
+    /// replayed, so that an outdated peer completes its side of the handshake and learns what to do.
     pub features: (FeatureLevel, FeatureLevel),
 }
 
@@ -168,11 +175,15 @@ impl LocalPeer {
 
     fn common_features(
         &self,
+        node: NodeId,
         theirs: Option<proto::FeatureRange>,
     ) -> Result<(FeatureLevel, FeatureLevel), HandshakeError> {
         let theirs = theirs.ok_or(ConvertError::Missing("features"))?;
+        if theirs.max < FeatureLevel::MIN.0 {
+            return Err(HandshakeError::Outdated(node));
+        }
         let (min, max) = (self.features.0.0, self.features.1.0);
-        if theirs.min > max || theirs.max < min {
+        if theirs.min > max {
             return Err(HandshakeError::Features {
                 ours: (min, max),
                 theirs: (theirs.min, theirs.max),
@@ -235,7 +246,7 @@ fn caller(
     if member.node == own.identity.member.node {
         return Err(HandshakeError::SameNode(member.node));
     }
-    let features = own.common_features(features)?;
+    let features = own.common_features(member.node, features)?;
     Ok(PeerInfo {
         member,
         url: url.to_owned(),
@@ -319,7 +330,7 @@ mod tests {
             url: format!("http://node-{node}:8080"),
             rest_port: 8080,
             kafka: None,
-            features: (FeatureLevel(1), FeatureLevel(2)),
+            features: (FeatureLevel::ZERO, FeatureLevel::MAX),
         }
     }
 
@@ -346,7 +357,7 @@ mod tests {
             let info = address(|call| call.rest_port = invalid_port).unwrap();
             assert_eq!(info.rest_port, None, "{invalid_port}");
         }
-        assert_eq!(info.features, (FeatureLevel(1), FeatureLevel(2)));
+        assert_eq!(info.features, (FeatureLevel::ZERO, FeatureLevel::MAX));
         assert_eq!(info.initialized, None);
     }
 
@@ -400,9 +411,9 @@ mod tests {
                 call.features = Some(proto::FeatureRange { min, max });
             }
         };
-        assert_rejected(features(3, 4), "no common feature level");
-        assert_rejected(features(0, 0), "no common feature level");
-        assert!(address(features(2, 9)).is_ok());
+        assert_rejected(features(98, 99), "no common feature level");
+        assert_rejected(features(0, 9), "node 2 runs a release before 0.6.0");
+        assert!(address(features(0, 10)).is_ok() && address(features(10, 99)).is_ok());
     }
 
     #[test]

@@ -13,7 +13,6 @@ use super::commit_hint::{HintedWork, Work};
 use super::{AuditLog, Threads};
 use crate::change_buffer::ChangeLog;
 use crate::exit::Failure;
-use crate::health::Health;
 use crate::metrics::Metrics;
 use crate::projector::FeedInlet;
 use crate::queue::{self, Receiver, Sender};
@@ -69,7 +68,6 @@ pub struct ApplierPorts {
     /// Sees each change before the new view is published. It must not block.
     pub observer: Box<dyn Fn(&FeedInput) + Send>,
     pub audit: AuditLog,
-    pub health: Arc<Health>,
     pub feed: FeedInlet,
     pub driver: Sender<DriverInput>,
     pub metrics: Arc<Metrics>,
@@ -181,7 +179,6 @@ fn publish(output: ApplierOutput, ports: &ApplierPorts) {
     }
     for entry in &output.actions {
         ports.audit.record(audit::lines(entry));
-        ports.health.observe(entry);
     }
     if !output.driver.is_empty() {
         ports.driver.push_all_always(output.driver);
@@ -249,7 +246,6 @@ mod tests {
             changes: Arc::new(ChangeLog::new(LogIndex(0), 1)),
             observer: Box::new(|_| {}),
             audit: AuditLog::new(1).0,
-            health: Arc::default(),
             feed,
             driver,
             metrics: Arc::new(Metrics::new()),

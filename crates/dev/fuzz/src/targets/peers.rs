@@ -103,7 +103,7 @@ fn local_node() -> LocalPeer {
         url: "http://localhost:8080".to_owned(),
         rest_port: 8080,
         kafka: None,
-        features: (FeatureLevel(0), FeatureLevel(1)),
+        features: (FeatureLevel::ZERO, FeatureLevel::MAX),
     }
 }
 

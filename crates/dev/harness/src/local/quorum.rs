@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::quorum::QuorumResponse;
-use dmq_metadata::FeatureLevel;
 use tempfile::TempDir;
 
 use super::links::Links;
@@ -269,10 +268,6 @@ impl Quorum {
 }
 
 async fn is_registered(controller: &Rest) -> anyhow::Result<bool> {
-    let level = controller.get("/features").await?.number("featureLevel")?;
-    if level < u64::from(FeatureLevel::REGISTRATION.0) {
-        return Ok(level > 0);
-    }
     let seen: QuorumResponse = controller.get("/quorum").await?.body()?;
     let has_row = |id| {
         seen.nodes

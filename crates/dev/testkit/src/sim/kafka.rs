@@ -75,7 +75,7 @@ pub(super) fn voters(nodes: usize, port: u16) -> Vec<Voter> {
 
 /// Sometimes returns a command that only a cluster with a Kafka listener gets in these runs.
 pub(super) fn command(view: &View, nodes: usize, rng: &mut Rng) -> Option<Command> {
-    if view.image.feature_level() < FeatureLevel::DATA_PROTECTION || !rng.once_in(5) {
+    if view.image.feature_level() < FeatureLevel::MIN || !rng.once_in(5) {
         return None;
     }
     let voters = voters(nodes, *rng.pick(&[9_093, 9_094])?);

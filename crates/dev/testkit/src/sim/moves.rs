@@ -8,9 +8,8 @@ use dmq_controller::{LocalState, active_term};
 use dmq_ids::{Rng, Term};
 use dmq_metadata::moves::{CheckKind, Goal, GoalKind, JobId, JobSpec, JobState, Move};
 use dmq_metadata::{
-    BrokerId, ClusterId, Command, DeleteTopic, Envelope, FeatureLevel, Image, IsrMember,
-    LeaderRecovery, LogTime, Partition, Principal, RequestId, TopicRef, UpdatePartition, WallTime,
-    advance, apply, throttle,
+    BrokerId, ClusterId, Command, DeleteTopic, Envelope, Image, IsrMember, LeaderRecovery, LogTime,
+    Partition, Principal, RequestId, TopicRef, UpdatePartition, WallTime, advance, apply, throttle,
 };
 use dmq_rebalance::assessment::{PlanRequest, assess};
 use dmq_rebalance::jobs::{self, Observed};
@@ -125,8 +124,7 @@ impl World {
         };
         let status = process.driver.status();
         let image = &process.view.image;
-        let has_level = image.feature_level() >= FeatureLevel::MOVE_JOBS;
-        let Some(term) = active_term(&status).filter(|_| has_level) else {
+        let Some(term) = active_term(&status) else {
             return;
         };
         let runner = &mut process.runner;
@@ -267,7 +265,7 @@ fn submission(observed: Observed<'_>, rng: &mut Rng) -> Option<(JobId, Vec<Comma
         _ => {}
     }
     request.throttle = Some(rng.between(1, 2) * 1_000_000);
-    let plan = assess(image, observed.jobs, observed.sizes, &request).ok()?;
+    let plan = assess(image, observed.sizes, &request).ok()?;
     let mut spec = JobSpec::new(Principal::anonymous(), request.goal);
     (spec.throttle, spec.limits.wave_size) = (request.throttle, WAVE_SIZE);
     spec.accepted = CheckKind::ALL.to_vec();

@@ -53,7 +53,7 @@ impl Runner {
         let is_idle = self.in_flight.is_none() && !self.needs_barrier && self.turn.is_none();
         if is_idle
             && self.plan.is_none()
-            && let Some((id, writes)) = submission(self.scheduler.board().observe(local, sizes))
+            && let Some((id, writes)) = submission(dmq_controller::jobs::observe(local, sizes))
         {
             self.scheduler.start_planning(id);
             self.plan = Some((id, writes.into()));
@@ -137,7 +137,7 @@ impl Runner {
                     self.refreshed_at = Some(local.now + Duration::from_secs(seconds));
                 }
                 Action::Plan(job) => {
-                    let observed = self.scheduler.board().observe(local, sizes);
+                    let observed = dmq_controller::jobs::observe(local, sizes);
                     self.plan = Some((job.id, jobs::plan_again(&job, observed).into()));
                 }
             }

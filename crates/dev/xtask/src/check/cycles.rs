@@ -61,7 +61,7 @@ fn cyclic_imports(files: &BTreeMap<&str, &str>) -> Vec<String> {
 }
 
 /// Returns a file without its comment lines and its inline tests.
-fn code(text: &str) -> String {
+pub(super) fn code(text: &str) -> String {
     let code = text.split("#[cfg(test)]\nmod tests {").next();
     let lines = code.unwrap_or_default().split_inclusive('\n');
     lines

@@ -1,5 +1,5 @@
-//! Checks `cargo metadata` against the table of allowed dependencies in crates/README.md, and
-//! the largest crates for import cycles.
+//! Checks `cargo metadata` against the table of allowed dependencies in crates/README.md, the
+//! largest crates for import cycles, and which crates name an old feature level.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, bail};
 use cargo_metadata::{DepKindInfo, DependencyKind, Metadata, MetadataCommand, Package, PackageId};
 
-use super::{Verdict, cycles, verdict};
+use super::{Verdict, cycles, levels, verdict};
 use crate::workspace::{dir, root};
 
 const BEGIN: &str = "<!-- layers:begin -->";
@@ -39,6 +39,7 @@ pub(super) fn check() -> anyhow::Result<Verdict> {
     let rules = parse(&text)?;
     let mut findings = compare(&rules, &members()?);
     findings.extend(cycles::findings()?);
+    findings.extend(levels::findings()?);
     Ok(verdict(&findings))
 }
 

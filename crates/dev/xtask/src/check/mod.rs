@@ -6,6 +6,7 @@ mod cycles;
 mod drift;
 mod external;
 mod layers;
+mod levels;
 mod links;
 mod platforms;
 mod rules;

@@ -95,38 +95,30 @@ fn backup_shows_that_a_broker_is_behind_even_without_its_copy() {
 }
 
 #[test]
-fn events_of_the_backup_survive_unless_the_nodes_are_older() {
+fn events_of_the_backup_survive() {
     let quorum = Quorum::new(9_000);
     let copies = Copies::of_all(&quorum);
-    for level_max in [None, Some(8)] {
-        let mut sources = copies.sources();
-        (sources.backup, sources.level_max) = (Some(&quorum.image), level_max);
-        let image = rebuilt(sources).image;
-        let mut events: Vec<_> = image.history().range(..).collect();
-        assert!(events.iter().all(|event| event.id.index < image.index()));
-        let last = events.pop().map(|event| event.kind.as_str());
-        assert_eq!(last, level_max.is_none().then_some("STATE_REBUILT"));
-        let expected = quorum.image.history().range(..);
-        assert_eq!(
-            events,
-            expected.filter(|_| level_max.is_none()).collect::<Vec<_>>()
-        );
-        assert_eq!(events.is_empty(), level_max.is_some());
-    }
+    let mut sources = copies.sources();
+    sources.backup = Some(&quorum.image);
+    let image = rebuilt(sources).image;
+    let mut events: Vec<_> = image.history().range(..).collect();
+    assert!(events.iter().all(|event| event.id.index < image.index()));
+    assert_eq!(events.pop().unwrap().kind.as_str(), "STATE_REBUILT");
+    assert_eq!(events, quorum.image.history().range(..).collect::<Vec<_>>());
 }
 
 #[test]
-fn choice_is_stored_until_it_is_confirmed_unless_the_nodes_are_older() {
+fn choice_is_stored_until_it_is_confirmed() {
     let mut old = Quorum::new(9_000);
     let new = Quorum::restored(old.image.clone());
     old.create("own", 1);
     let (copies, end) = (copies_of(&old, &new), old.image.kafka_offset());
-    for (level_max, level) in [(None, FeatureLevel::MAX), (Some(7), FeatureLevel(7))] {
+    for (level_max, level) in [(None, FeatureLevel::MAX), (Some(10), FeatureLevel::MIN)] {
         let mut sources = copies.sources();
         (sources.from_broker, sources.level_max) = (Some(1), level_max);
         let mut quorum = rebuilt(sources);
         assert_eq!(quorum.image.feature_level(), level);
-        assert_eq!(quorum.image.is_abandoned_offset(end), level_max.is_none());
+        assert!(quorum.image.is_abandoned_offset(end));
         for accepts_older in [false, true] {
             let adopt = AdoptReplicas {
                 offset: end,
@@ -135,7 +127,7 @@ fn choice_is_stored_until_it_is_confirmed_unless_the_nodes_are_older() {
                 partitions: Vec::new(),
             };
             let outcome = quorum.try_run(Command::AdoptReplicas(adopt));
-            assert_eq!(outcome.is_ok(), accepts_older && level_max.is_none());
+            assert_eq!(outcome.is_ok(), accepts_older);
         }
         quorum.run(Command::ConfirmKafkaRecovery(ConfirmKafkaRecovery));
         assert!(

@@ -66,18 +66,11 @@ fn reassignment_is_listed_and_cancelled_by_null_but_not_by_an_empty_list() {
 
 #[test]
 fn changed_reassignment_never_drops_an_uncompared_replica() {
-    let rejected = Some(Error::InvalidReplicaAssignment);
-    for (level, target, expected) in [
-        (8, None, rejected),
-        (8, Some(&[1, 3][..]), rejected),
-        (8, Some(&[3, 2]), None),
-        (9, None, None),
-        (9, Some(&[1, 3]), None),
-    ] {
+    for target in [None, Some(&[1, 3][..]), Some(&[3, 2])] {
         let (mut cluster, id) = (Cluster::new(), TopicId(Uuid::from_u128(100)));
-        cluster.image = fixtures::offline_move(FeatureLevel(level), "a", id).image;
+        cluster.image = fixtures::offline_move(FeatureLevel::MIN, "a", id).image;
         let outcome = cluster.reassign(target, true);
-        assert_eq!(outcome, expected, "level {level}, {target:?}");
+        assert_eq!(outcome, None, "{target:?}");
         assert_eq!(cluster.partition("a", 0).replicas.len(), 3);
     }
 }

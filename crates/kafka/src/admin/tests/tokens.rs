@@ -1,7 +1,7 @@
 //! Tests for the rights and the lifetimes of delegation tokens.
 
 use bytes::Bytes;
-use dmq_metadata::{FeatureLevel, WallTime, fixtures};
+use dmq_metadata::WallTime;
 use kafka_protocol::ResponseError::{
     self, DelegationTokenAuthDisabled, DelegationTokenAuthorizationFailed, DelegationTokenExpired,
     DelegationTokenNotFound, DelegationTokenOwnerMismatch, DelegationTokenRequestNotAllowed,
@@ -173,12 +173,4 @@ fn requests_need_the_key_and_a_login_without_a_token() {
         assert_eq!(node.renew(&hmac, 5), Err(error));
         assert_eq!(node.expire(&hmac, -1), Err(error));
     }
-}
-
-#[test]
-fn creation_below_the_feature_level_is_unsupported() {
-    let mut node = Node::new();
-    node.cluster.image = fixtures::serving_at(FeatureLevel::EVENTS, 1).image;
-    let created = node.create("", "User:bob");
-    assert_eq!(created, Err(ResponseError::UnsupportedVersion));
 }

@@ -139,7 +139,9 @@ fn report_names_what_is_left_behind_but_no_controller_config() {
         cordoned: true,
     };
     commit(&mut image, Command::SetCordon(cordon));
-    let demote = Command::demote(&image, BrokerId(7));
+    let demote = Command::DemoteBroker(dmq_metadata::DemoteBroker {
+        broker_id: BrokerId(7),
+    });
     commit(&mut image, demote);
 
     let lines = left_behind(&image);

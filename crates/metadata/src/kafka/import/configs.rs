@@ -2,7 +2,7 @@
 //! groups depend on are derived from them.
 
 use super::Builder;
-use crate::config::{LEVEL_7, Rules, controller, invalid_name};
+use crate::config::{Rules, controller, invalid_name};
 use crate::{
     AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, Image, Property, Rejection,
     Scope,
@@ -57,16 +57,6 @@ impl Builder {
             self.adjusted.insert(needed);
         }
         Ok(value)
-    }
-
-    /// Whether level 6 would reject a config. A group needs a controller config for that.
-    pub(super) fn has_level_7_configs(&self) -> bool {
-        let is_new = |row: &Property| {
-            let at_level_6 = Rules::LEVEL_6.parse(Some(&row.scope), &row.name, &row.value);
-            at_level_6.is_err()
-        };
-        self.image.broker_configs().any(is_new)
-            || (self.image.topics()).any(|topic| topic.configs.since() >= LEVEL_7)
     }
 
     fn alter(&mut self, scope: Scope, configs: &[(String, String)]) -> Result<(), Rejection> {

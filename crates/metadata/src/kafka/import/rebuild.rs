@@ -23,7 +23,7 @@ pub struct Lineage {
     pub ancestors: Vec<u64>,
     /// The brokers of the histories that the user has rejected, with the ends of their copies.
     pub abandoned: Vec<(BrokerId, u64)>,
-    /// The highest feature level of the nodes, if they are older than this release. At least 7.
+    /// The highest feature level of the nodes, if they run the previous release.
     pub level_max: Option<FeatureLevel>,
 }
 
@@ -79,38 +79,23 @@ impl Builder {
         let ends: Vec<u64> = lineage.abandoned.iter().map(|it| it.1).collect();
         let lost = lost_offsets::of_rebuild(end, backup, ancestors, &ends);
         self.image.update(lost.as_slice())?;
-        if self.level() >= FeatureLevel::LINEAGE {
-            self.image
-                .update(lost_offsets::abandon(end, &ends).as_slice())?;
-            self.record_minimums(backup, past)?;
-            // Only now is it known that the nodes can store demotions.
-            for id in backup.into_iter().flat_map(Image::demoted_brokers) {
-                let row = self.image.broker(id).map(|_| Property {
-                    scope: Scope::Demotions,
-                    name: id.to_string(),
-                    value: "true".to_owned(),
-                });
-                self.image
-                    .update(row.map(Arc::new).map(Change::PutProperty).as_slice())?;
-            }
-        }
+        let abandoned = lost_offsets::abandon(end, &ends);
+        self.image.update(abandoned.as_slice())?;
+        self.record_minimums(backup, past)?;
         // The next incarnation must start after every event, so those of a later one stay behind.
         let is_earlier = |backup: &&Image| backup.index().0 >> 32 <= self.index.0 >> 32;
         let backup = backup.filter(is_earlier);
-        if let Some(backup) = backup
-            && self.level() >= FeatureLevel::EVENTS
+        for event in backup
+            .into_iter()
+            .flat_map(|backup| backup.history().range(..))
         {
-            for event in backup.history().range(..) {
-                self.image.put_event(event);
-            }
+            self.image.put_event(event);
         }
         let mut quarantined = self.clear_quarantine_flags()?;
-        if self.level() >= FeatureLevel::FAIR_HISTORY {
-            let brokers = backup.into_iter().flat_map(Image::brokers);
-            let known = brokers.filter(|it| it.quarantine.is_some()).map(|it| it.id);
-            quarantined.extend(known.filter(|id| self.image.broker(*id).is_some()));
-            events::record_rebuild(&mut self.image, self.time, quarantined, backup);
-        }
+        let brokers = backup.into_iter().flat_map(Image::brokers);
+        let known = brokers.filter(|it| it.quarantine.is_some()).map(|it| it.id);
+        quarantined.extend(known.filter(|id| self.image.broker(*id).is_some()));
+        events::record_rebuild(&mut self.image, self.time, quarantined, backup);
         self.hold_missing(lineage)
     }
 
@@ -160,9 +145,6 @@ impl Builder {
     /// Holds the unfenced brokers whose copies are not included, until they fetch or the recovery is
     /// confirmed. One of them may be a leader that alone has seen an ISR shrink.
     fn hold_missing(&mut self, lineage: &Lineage) -> Result<(), Rejection> {
-        if self.level() < FeatureLevel::STORED_HOLDS {
-            return Ok(());
-        }
         let image = &self.image;
         let missing = image.brokers().filter(|broker| {
             !broker.fenced
@@ -191,12 +173,13 @@ fn is_inherited(image: &Image, backup: &Image, row: &Property) -> bool {
                 && image.property(&row.scope, &row.name).is_none()
         }
         Scope::User(_) => true,
-        Scope::Cordons => (row.name.parse()).is_ok_and(|id| image.broker(BrokerId(id)).is_some()),
-        // Flags and demotions come later, the nodes register again, and brokers have the rest.
+        Scope::Cordons | Scope::Demotions => {
+            (row.name.parse()).is_ok_and(|id| image.broker(BrokerId(id)).is_some())
+        }
+        // Flags come later, the nodes register again, and brokers have the rest.
         // The backup's jobs are out of date.
         Scope::Flags
         | Scope::MoveJobs
-        | Scope::Demotions
         | Scope::Undo
         | Scope::Controller(_)
         | Scope::Group(_)

@@ -41,7 +41,7 @@ impl Controller {
 
 #[test]
 fn increase_includes_the_partitions_that_are_added_meanwhile() {
-    let mut it = Controller::new(8, &[&[&[1], &[2]]]);
+    let mut it = Controller::new(10, &[&[&[1], &[2]]]);
     let id = it.submit(&factor(3), 1);
     assert!(it.add_partition());
     assert_eq!(it.row(key(0, 2)).replicas.len(), 1);
@@ -95,10 +95,12 @@ fn drain_and_demotion_fail_once_their_broker_is_uncordoned() {
 #[test]
 fn broker_that_is_demoted_meanwhile_gets_no_leader() {
     for replicas in [&[1_u32][..], &[1, 2]] {
-        let mut it = Controller::new(8, &[&[replicas; 8]]);
+        let mut it = Controller::new(10, &[&[replicas; 8]]);
         let id = it.submit(&request(GoalKind::Drain, &[1]), 1);
         let demoted = it.job(id).pending().next().unwrap().1.to[0];
-        assert!(it.apply(Command::demote(&it.image, demoted)));
+        assert!(it.apply(Command::DemoteBroker(dmq_metadata::DemoteBroker {
+            broker_id: demoted
+        })));
         assert_eq!(it.finish(id), None);
         assert!(it.image.partitions().all(|row| row.leader != Some(demoted)));
     }
@@ -143,7 +145,9 @@ fn completed_job_leaves_nothing_to_plan_whatever_changed_meanwhile() {
             match rng.below(8) {
                 _ if turn > 6 => false,
                 0 | 1 => it.add_partition(),
-                2 => it.apply(Command::demote(&it.image, broker)),
+                2 => it.apply(Command::DemoteBroker(dmq_metadata::DemoteBroker {
+                    broker_id: broker,
+                })),
                 3 => it.apply(SetQuarantine::manual(broker, "")),
                 _ => false,
             };
@@ -178,7 +182,7 @@ fn completed_job_leaves_nothing_to_plan_whatever_changed_meanwhile() {
         if let Some(error) = &job.progress.error {
             assert!(!error.contains("after 20 plans"), "seed {seed}");
         } else {
-            let plan = assess(&it.image, it.image.jobs(), &it.sizes, asked).unwrap();
+            let plan = assess(&it.image, &it.sizes, asked).unwrap();
             assert!(plan.moves.is_empty(), "seed {seed}: {:?}", plan.moves);
             completed += 1;
         }

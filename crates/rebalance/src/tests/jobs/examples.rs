@@ -151,7 +151,7 @@ fn demotion_does_not_wait_for_a_replica_with_a_gap_to_lead() {
 
 #[test]
 fn demotion_leaves_a_copy_to_its_job_and_reports_what_it_still_leads() {
-    let mut it = Controller::new(8, &[&[&[1, 2]], &[&[1]]]);
+    let mut it = Controller::new(10, &[&[&[1, 2]], &[&[1]]]);
     let copy = it.submit(&targets(&[&[1, 2, 3]]), 1);
     it.run(copy);
     let demotion = it.submit(&request(GoalKind::Demote, &[1]), 1);
@@ -233,7 +233,7 @@ fn file_keeps_the_replicas_that_a_partition_has_gained() {
 #[test]
 fn increase_may_lower_the_minimum_again_only_in_the_same_job() {
     for (state, is_skipped) in [(JobState::Paused, false), (JobState::Cancelling, true)] {
-        let mut it = Controller::new(8, &[&[&[1], &[2]]]);
+        let mut it = Controller::new(10, &[&[&[1], &[2]]]);
         let mut asked = request(GoalKind::ReplicationFactor, &[]);
         asked.goal.replication_factor = 2;
         let id = it.submit(&asked, 1);
@@ -258,7 +258,7 @@ fn wave_looks_only_so_far_ahead_while_copies_are_running() {
 
 #[test]
 fn adopted_copy_is_made_writable() {
-    for level in [7, 8] {
+    for level in [10, 11] {
         let (mut it, partition) = (Controller::new(level, &[&[&[1]]]), key(0, 0));
         assert!(it.reassign(partition, &[2]));
         let id = it.submit(&targets(&[&[2]]), 1);
@@ -299,19 +299,6 @@ fn goal_gives_up_if_its_moves_keep_being_undone() {
 }
 
 #[test]
-fn increase_continues_after_adopting_the_copy_of_a_lost_job() {
-    let mut it = Controller::new(7, &[&[&[1], &[2], &[3]]]);
-    let mut asked = request(GoalKind::ReplicationFactor, &[]);
-    asked.goal.replication_factor = 2;
-    let lost = it.submit(&asked, 1);
-    it.run(lost);
-    it.memory = Jobs::default();
-    let id = it.submit(&asked, 1);
-    assert_eq!(it.finish(id), None);
-    assert_eq!(it.job(id).progress.completed, 3);
-}
-
-#[test]
 fn restored_job_resumes_although_its_move_was_abandoned() {
     for submits_again in [false, true] {
         let (mut it, drain) = (cluster(2), request(GoalKind::Drain, &[1]));
@@ -332,7 +319,7 @@ fn restored_job_resumes_although_its_move_was_abandoned() {
 
 #[test]
 fn quarantined_broker_can_be_drained_and_is_no_target() {
-    let mut it = Controller::new(8, &[&[&[1, 2, 3], &[2, 1, 3]], &[&[1]]]);
+    let mut it = Controller::new(10, &[&[&[1, 2, 3], &[2, 1, 3]], &[&[1]]]);
     let sick = [BrokerId(1), BrokerId(4)];
     for id in sick {
         assert!(it.apply(SetQuarantine::manual(id, "")));

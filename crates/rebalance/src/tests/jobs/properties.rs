@@ -19,7 +19,7 @@ impl Controller {
     }
 
     fn unfinished(&self) -> Vec<JobId> {
-        self.observed().jobs.unfinished().map(|it| it.id).collect()
+        self.image.jobs().unfinished().map(|it| it.id).collect()
     }
 
     fn submit_any(&mut self, rng: &mut Rng) {
@@ -167,7 +167,7 @@ fn jobs_keep_their_limits_and_end_despite_interference() {
             &[&[1], &[2], &[4]],
             &[&[1, 2, 3], &[3, 4, 1]],
         ];
-        let mut it = Controller::new(7 + rng.scaled(2), &topics);
+        let mut it = Controller::new(10 + rng.scaled(2), &topics);
         let has_sizes = rng.once_in(2);
         for _ in 0..120 {
             it.now = it.now.after_ms(5_000);
@@ -186,15 +186,13 @@ fn jobs_keep_their_limits_and_end_despite_interference() {
             copied += it.check(id, &writes);
             it.disturb(rng, id);
             let before = it.clone();
-            it.loses_edits = rng.once_in(4);
             it.commit(writes);
-            it.loses_edits = false;
             assert!(
                 before.job(id).state == JobState::Running || it.added_since(&before).is_empty()
             );
         }
         it.calm_down();
-        outcomes.extend(it.observed().jobs.iter().map(|job| job.state));
+        outcomes.extend(it.image.jobs().iter().map(|job| job.state));
         // Another client's copy may have outlasted the jobs, and so kept its throttle.
         let last = it.submit(&file(Vec::new()), 1);
         assert_eq!(it.finish(last), None);
@@ -208,32 +206,5 @@ fn jobs_keep_their_limits_and_end_despite_interference() {
     assert!(copied > 40, "{copied}");
     for state in [JobState::Completed, JobState::Cancelled, JobState::Failed] {
         assert!(outcomes.contains(&state), "{state:?}");
-    }
-}
-
-#[test]
-fn increase_completes_whichever_edits_are_lost() {
-    for seed in 0..30 {
-        let mut rng = Rng::new(seed);
-        let mut it = Controller::new(7, &[&[&[1], &[2], &[3], &[1]]]);
-        let mut asked = request(GoalKind::ReplicationFactor, &[]);
-        (asked.goal.replication_factor, asked.throttle) = (3, Some(1_000_000));
-        let id = it.submit(&asked, 1);
-        for _ in 0..200 {
-            if !it.job(id).state.is_finished() {
-                it.loses_edits = rng.once_in(2);
-                it.commit(it.decide(id).unwrap_or_default());
-                assert!(it.moving().len() <= 1, "seed {seed}");
-                it.catch_up(key(0, rng.scaled(4)));
-            }
-        }
-        let job = it.job(id);
-        assert_eq!(
-            (job.state, job.progress.completed),
-            (JobState::Completed, 4),
-            "seed {seed}"
-        );
-        assert_eq!(it.image.min_insync_replicas(key(0, 0).0), 2);
-        assert_eq!(throttle::rate(&it.image), None);
     }
 }

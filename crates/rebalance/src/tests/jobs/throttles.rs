@@ -63,8 +63,7 @@ impl Controller {
     }
 
     fn has_nothing_to_reconcile(&self) -> bool {
-        let due =
-            Reconciler::default().due(&self.image, self.observed().jobs, std::time::Duration::ZERO);
+        let due = Reconciler::default().due(&self.image);
         due.is_empty()
     }
 }
@@ -136,7 +135,7 @@ fn copies_start_throttled_and_leave_no_entry_whatever_other_clients_write() {
     const MOVES: u32 = 5;
     for seed in 0..60 {
         let mut rng = Rng::new(seed);
-        let mut it = Controller::new(7 + rng.scaled(2), &[&[&[1_u32, 2][..]; 6]]);
+        let mut it = Controller::new(10 + rng.scaled(2), &[&[&[1_u32, 2][..]; 6]]);
         let id = it.submit_throttled(MOVES as usize, 1 + rng.scaled(2));
         let mut history = Vec::new();
         while it.job(id).pending_count() > 0 {

@@ -48,8 +48,9 @@ impl PendingBytes {
 
 /// Returns all jobs, newest first, without what takes a scan of their moves.
 pub(crate) fn rows(app: &App, image: &Image) -> Vec<Job> {
-    let jobs = app.jobs.current(image);
-    jobs.iter()
+    image
+        .jobs()
+        .iter()
         .rev()
         .map(|job| summary(app, image, job))
         .collect()
@@ -69,7 +70,7 @@ fn summary(app: &App, image: &Image, job: &MoveJob) -> Job {
     (row.id, row.owner) = (job.id.0, spec.owner.to_string());
     (row.description, row.plan) = (description(&spec.goal), to_spec(spec));
     (row.state, row.stale) = (state(job), job.is_stale);
-    row.durable = app.jobs.is_durable(image);
+    row.durable = true;
     row.incarnation = app.handle.status().identity.incarnation.to_string();
     row.wave_size = spec.limits.wave_size.try_into().unwrap_or(LIMIT_MAX);
     row.per_broker = spec.limits.per_broker.try_into().unwrap_or(LIMIT_MAX);

@@ -1,11 +1,8 @@
 //! Exclusive use of the scheduler, and the writes that it covers.
 
 use dmq_controller::LocalState;
-use dmq_controller::jobs::{
-    Notice, Purpose, Scheduler, WriteError, Writes, barrier, effect, rejected,
-};
+use dmq_controller::jobs::{Notice, Purpose, Scheduler, WriteError, Writes, barrier, effect};
 use dmq_metadata::events::Evidence;
-use dmq_metadata::moves::JobId;
 use dmq_metadata::{Command, LogIndex, Principal, Term};
 use dmq_replica::RequestError;
 use tokio::sync::OwnedMutexGuard;
@@ -14,7 +11,6 @@ use super::{JobRunner, POLL_INTERVAL};
 use crate::brokers::blocking;
 use crate::controller::Moment;
 use crate::handle::{CommandRequest, Handle, HandleError};
-use crate::ids::now;
 
 #[derive(Default)]
 pub(super) struct TermScheduler {
@@ -60,12 +56,12 @@ impl<'a> Turn<'a> {
 
     /// Commits all that the scheduler has decided, and returns whether any of it has succeeded.
     pub(super) async fn commit_backlog(&mut self) -> bool {
+        let handle = &self.runner.handle;
         let mut has_written = false;
         while let Some(writes) = self.next_writes() {
             let committed = async {
                 for command in writes.commands {
-                    self.commit(&writes.account, &writes.evidence, command)
-                        .await?;
+                    propose(handle, &writes.account, &writes.evidence, command).await?;
                 }
                 Ok(())
             };
@@ -74,29 +70,6 @@ impl<'a> Turn<'a> {
             self.finish(writes.purpose, result);
         }
         has_written
-    }
-
-    pub(super) async fn commit(
-        &mut self,
-        account: &Principal,
-        evidence: &[Evidence],
-        command: Command,
-    ) -> Result<(), HandleError> {
-        let handle = &self.runner.handle;
-        let mut staged = self
-            .state
-            .scheduler
-            .stage(command, &handle.view().image, now())?;
-        if let Some(command) = staged.proposal.take() {
-            propose(handle, account, evidence, command).await?;
-        }
-        if staged.edits_memory() && (self.term().is_none() || self.term() != self.runner.led_term())
-        {
-            return Err(RequestError::LeaderChanged.into());
-        }
-        self.scheduler().confirm(staged);
-        self.publish();
-        Ok(())
     }
 
     pub(super) fn finish(&mut self, purpose: Purpose, result: Result<(), HandleError>) {
@@ -117,14 +90,10 @@ impl<'a> Turn<'a> {
     }
 
     fn publish(&mut self) {
-        let notices = self.scheduler().take_notices();
-        let events: Vec<_> = notices.into_iter().filter_map(log).collect();
+        self.scheduler().take_notices().into_iter().for_each(log);
         self.runner.published.send_modify(|published| {
             published.term = self.state.term;
-            published.board.clone_from(self.state.scheduler.board());
-            for (job, message) in events {
-                published.events.record(job, message);
-            }
+            published.waits.clone_from(self.state.scheduler.waits());
         });
     }
 }
@@ -137,8 +106,6 @@ pub(super) async fn propose(
     evidence: &[Evidence],
     command: Command,
 ) -> Result<LogIndex, HandleError> {
-    let level = handle.view().image.feature_level();
-    command.check_level(level).map_err(rejected)?;
     let mut request = CommandRequest::own(command);
     request.principal = account.clone();
     request.evidence = evidence.to_vec();
@@ -156,25 +123,19 @@ pub(super) async fn propose(
     Ok(write.id.index)
 }
 
-/// Logs a notice, and returns its job and message if users should see it.
-fn log(notice: Notice) -> Option<(Option<JobId>, String)> {
-    let (job, message) = match notice {
+fn log(notice: Notice) {
+    match notice {
         Notice::Finished(job, state) => {
-            tracing::info!(
-                job = job.0,
-                state = state.as_str(),
-                "a move job has finished"
-            );
-            return None;
+            let (job, state) = (job.0, state.as_str());
+            tracing::info!(job, state, "a move job has finished");
         }
         Notice::Retrying(job, error) => {
             let job = job.map(|id| id.0);
             tracing::warn!(job, %error, "failed to advance or clean up replica moves; retrying");
-            return None;
         }
-        Notice::Failed(job, message) => (Some(job), message),
-        Notice::Reverted(job, message) => (job, message),
-    };
-    tracing::warn!(job = job.map(|id| id.0), "{}", message.replace('\n', " "));
-    Some((job, message))
+        Notice::Failed(job, message) => {
+            tracing::warn!(job = job.0, "{}", message.replace('\n', " "));
+        }
+        Notice::Reverted(job, message) => tracing::warn!(job = job.map(|id| id.0), "{message}"),
+    }
 }

@@ -78,7 +78,7 @@ impl History {
     /// Whether a fetch shows that a foreign log is foreign. The manual lists the other cases as known
     /// limitations.
     pub(super) fn can_recognise(&self, id: BrokerId, directory: DirectoryId, offset: u64) -> bool {
-        let lists_directories = self.image.feature_level() >= FeatureLevel::LINEAGE;
+        let lists_directories = self.image.feature_level() >= FeatureLevel::MIN;
         let is_unknown =
             self.unmet.contains(&id) || (lists_directories && !self.admitted.contains(&directory));
         offset > self.image.kafka_offset()

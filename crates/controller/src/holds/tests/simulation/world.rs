@@ -466,7 +466,7 @@ impl World {
         self.trace.push("the quorum is wiped".to_owned());
         // Like an imported quorum, one at this level has no list of the directories that it served.
         let level = if self.rng.once_in(3) {
-            FeatureLevel::STORED_HOLDS
+            FeatureLevel(7)
         } else {
             FeatureLevel::MAX
         };
