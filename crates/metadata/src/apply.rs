@@ -2,23 +2,26 @@
 //! image, and the resulting changes are then written to it.
 
 mod dedup;
+pub mod import;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::changes::{Change, Changes};
-use crate::command::{Command, Context, Decision};
-use crate::envelope::Envelope;
-use crate::events::{self, Action, EntryActions};
-use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch, LogIndex, PartitionEpoch};
+use crate::commands::envelope::Envelope;
+use crate::commands::{Command, Context, Decision, budget, unclean_elections};
+use crate::history;
+use crate::history::actions::{Action, EntryActions};
 use crate::image::Image;
-use crate::kafka::{
-    MalformedRow, Span, elections, holds, lost_offsets, removal_offsets, repeated_credentials,
+use crate::rows::changes::{Change, Changes};
+use crate::rows::ids::{
+    BrokerId, FeatureLevel, LeaderEpoch, LogIndex, PARTITION_EPOCH_GAP, PartitionEpoch,
 };
-use crate::partition::Partition;
-use crate::rejection::Rejection;
-use crate::reply::{Outcome, Reply};
-use crate::{budget, ceilings, gaps, quarantine};
+use crate::rows::kafka::{MalformedRow, Span};
+use crate::rows::partition::Partition;
+use crate::rows::rejection::Rejection;
+use crate::rows::reply::{Outcome, Reply};
+use crate::rules::kafka::{holds, lost_offsets, removal_offsets, repeated_credentials};
+use crate::rules::{ceilings, gaps, quarantine};
 
 /// The result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,7 +103,7 @@ pub fn apply(
         losers,
         repeated,
     } = effects;
-    events::record(image, envelope.wall_clock, &actions, &mut rows);
+    history::record(image, envelope.wall_clock, &actions, &mut rows);
     let kafka = topics_before.and_then(|topics| {
         let is_noop = matches!(outcome, Ok(Reply::Noop(_))) && duplicate_of.is_none();
         let (start, tiered) = (
@@ -149,11 +152,6 @@ pub fn advance(image: &mut Image, index: LogIndex) -> Result<(), ApplyError> {
     image.set_index(index);
     Ok(())
 }
-
-/// The amount that [`start_new_history_at`] adds to the leader epoch and partition epoch of every
-/// partition. The entries lost in a forced recovery are assumed to change any one partition fewer
-/// times than this.
-pub const PARTITION_EPOCH_GAP: u32 = 1 << 20;
 
 /// Moves the image to the start of a new log history during a forced recovery.
 ///
@@ -211,19 +209,20 @@ fn check_known(index: LogIndex, envelope: &Envelope) -> Result<(), ApplyError> {
 /// Evaluates the command, writes its changes to the image and adds them to `effects`.
 fn execute(image: &mut Image, envelope: &Envelope, effects: &mut Effects) -> Outcome {
     let mut decision = decide(image, image.index(), envelope)?;
-    let tally = elections::record(image, envelope, &decision.changes);
+    let tally = unclean_elections::record(image, envelope, &decision.changes);
     decision.changes.extend(tally);
-    let bounds = ceilings::follow(image, &envelope.command, &decision.changes);
+    let is_adoption = matches!(envelope.command, Command::AdoptReplicas(_));
+    let bounds = ceilings::follow(image, is_adoption, &decision.changes);
     decision.changes.extend(bounds);
     let closed = gaps::follow(image, &decision.changes);
     decision.changes.extend(closed);
     quarantine::mark_kept(image, &mut decision.changes);
-    let losers = removal_offsets::losers(image, &envelope.command, &decision.changes);
+    let losers = removal_offsets::losers(image, is_adoption, &decision.changes);
     let forgotten = removal_offsets::forget(image, &decision.changes);
     let repair = repeated_credentials::repair(image, &decision.changes);
     decision.changes.extend(forgotten);
     decision.changes.extend(repair.change);
-    let actions = events::derive(image, envelope, &decision);
+    let actions = history::derive(image, envelope, &decision);
     // Only a bug could produce a row that does not parse. Rejecting its command keeps the snapshots
     // loadable, whereas stopping here would stop every node at the same entry.
     image.update(&decision.changes)?;

@@ -4,9 +4,11 @@
 mod brokers;
 mod configs;
 mod counts;
+pub(crate) mod history;
 mod isr_changes;
 mod kafka;
 mod rows;
+pub mod snapshot;
 mod update;
 mod usage;
 
@@ -17,23 +19,23 @@ use imbl::{OrdMap, OrdSet};
 
 pub use self::configs::{ConfigSource, DescribedConfig};
 pub use self::counts::Counts;
+use self::history::History;
 use self::isr_changes::IsrChanges;
 use self::kafka::KafkaState;
 use self::usage::Usage;
-use crate::broker::Broker;
-use crate::dedup::{DedupEntry, DedupKey};
-use crate::events::History;
-use crate::group::Group;
-use crate::hash::row_hash;
-use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, PartitionId, TopicId};
-use crate::log_dirs::ReplicaIndex;
-use crate::moves::Jobs;
-use crate::names::{ClusterId, TopicName};
-use crate::partition::{Partition, PartitionKey};
-use crate::property::Property;
-use crate::row::{Settings, StateHash};
-use crate::scope::PropertyKey;
-use crate::topic::{Topic, TopicRef};
+use crate::rows::broker::Broker;
+use crate::rows::dedup::{DedupEntry, DedupKey};
+use crate::rows::group::Group;
+use crate::rows::hash::row_hash;
+use crate::rows::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, PartitionId, TopicId};
+use crate::rows::log_dirs::ReplicaIndex;
+use crate::rows::moves::Jobs;
+use crate::rows::names::{ClusterId, TopicName};
+use crate::rows::partition::{Partition, PartitionKey};
+use crate::rows::property::Property;
+use crate::rows::row::{Settings, StateHash};
+use crate::rows::scope::PropertyKey;
+use crate::rows::topic::{Topic, TopicRef};
 
 /// Brokers by ID. The map is cheap to clone and, unlike an old image, does not keep partitions in
 /// memory.
@@ -350,7 +352,7 @@ impl Image {
     /// Iterates over a topic's consumer groups in ID order. Only groups with the topic's ID prefix
     /// are scanned.
     pub(crate) fn groups_of(&self, topic: &TopicName) -> impl Iterator<Item = &Arc<Group>> {
-        let prefix = crate::group::group_id(topic, "");
+        let prefix = crate::rows::group::group_id(topic, "");
         let range = self.groups.range(prefix.clone()..);
         let with_prefix = range.take_while(move |(id, _)| id.starts_with(&prefix));
         with_prefix

@@ -16,6 +16,7 @@ pub(crate) mod fixtures;
 pub(crate) mod generators;
 mod golden;
 mod image;
+pub(crate) mod kafka;
 mod kept_leaders;
 mod liveness;
 mod min_isr;

@@ -4,14 +4,14 @@
 use std::sync::Arc;
 
 use super::{Effects, execute};
-use crate::changes::Change;
-use crate::dedup::{DedupEntry, DedupKey, Idempotency};
-use crate::dedup_limits::{KeyedWrite, has_shares};
-use crate::envelope::Envelope;
-use crate::ids::LogIndex;
+use crate::commands::dedup_limits::{KeyedWrite, has_shares};
+use crate::commands::envelope::Envelope;
 use crate::image::Image;
-use crate::rejection::{Rejection, RejectionCode};
-use crate::reply::Outcome;
+use crate::rows::changes::Change;
+use crate::rows::dedup::{DedupEntry, DedupKey, Idempotency};
+use crate::rows::ids::LogIndex;
+use crate::rows::rejection::{Rejection, RejectionCode};
+use crate::rows::reply::Outcome;
 
 /// The maximum number of expired records that one entry normally removes. This bounds the work per
 /// entry, and is enough because an entry adds at most one record. An entry that would otherwise be

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::{Brokers, Image};
-use crate::broker::Broker;
-use crate::ids::BrokerId;
-use crate::quarantine::{Quarantine, Stage};
+use crate::rows::broker::Broker;
+use crate::rows::ids::BrokerId;
+use crate::rows::quarantine::{Quarantine, Stage};
 
 impl Image {
     pub fn broker(&self, id: BrokerId) -> Option<&Arc<Broker>> {

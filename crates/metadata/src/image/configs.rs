@@ -4,18 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Image;
-use crate::config::{
-    ADDITIONAL, ConfigSpec, DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS, NUM_PARTITIONS,
-    NamedConfig, Rules, TIERED_STORAGE, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION, controller,
+use crate::rows::config::lookup::list_of;
+use crate::rows::config::table::LEVEL_7_CLUSTER_CONFIGS;
+use crate::rows::config::{
+    ADDITIONAL, ConfigSpec, DEFAULT_REPLICATION_FACTOR, LEVEL_7, MIN_INSYNC_REPLICAS,
+    NUM_PARTITIONS, NamedConfig, TIERED_STORAGE, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION,
 };
-use crate::controller::{ControllerRegistration, FIELDS};
-use crate::ids::{BrokerId, DirectoryId, FeatureLevel, NodeId, TopicId};
-use crate::kafka::Registration;
-use crate::moves::Jobs;
-use crate::names::Principal;
-use crate::property::Property;
-use crate::scope::Scope;
-use crate::topic::Topic;
+use crate::rows::controller::{ControllerRegistration, FIELDS};
+use crate::rows::ids::{BrokerId, DirectoryId, FeatureLevel, NodeId, TopicId};
+use crate::rows::kafka::Registration;
+use crate::rows::moves::Jobs;
+use crate::rows::names::Principal;
+use crate::rows::property::Property;
+use crate::rows::scope::Scope;
+use crate::rows::topic::Topic;
 
 /// The source of a config value. The precedence is the same as in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,11 +178,6 @@ impl Image {
         (!spec.is_sensitive()).then_some(value)
     }
 
-    /// Whether `name` is a config of this kind of resource in this cluster. `None` selects topics.
-    pub fn knows_config(&self, scope: Option<&Scope>, name: &str) -> bool {
-        ConfigSpec::is_known(scope, name) || Rules::of(self).find(scope, name).is_ok()
-    }
-
     /// Whether topics may use tiered storage.
     pub fn has_tiered_storage(&self) -> bool {
         self.controller_config(TIERED_STORAGE) == Some("true")
@@ -188,7 +185,7 @@ impl Image {
 
     /// Returns the effective value of a controller config of level 7, if the cluster has it.
     pub(crate) fn controller_config(&self, name: &str) -> Option<&str> {
-        let spec = controller::specs(self).iter().find(|it| it.name == name)?;
+        let spec = controller_specs(self).iter().find(|it| it.name == name)?;
         Some(
             self.property(&Scope::Broker(None), name)
                 .unwrap_or(spec.default),
@@ -210,7 +207,7 @@ impl Image {
         &'a self,
         scope: Option<&Scope>,
     ) -> impl Iterator<Item = &'a str> {
-        let names = self.controller_list(controller::list_of(scope).unwrap_or_default());
+        let names = self.controller_list(list_of(scope).unwrap_or_default());
         names.filter(move |name| !ConfigSpec::is_known(scope, name))
     }
 
@@ -269,7 +266,7 @@ impl Image {
 
     /// Returns the definitions of the configs that `scope` has in this cluster.
     fn specs(&self, scope: &Scope) -> impl Iterator<Item = ConfigSpec> + use<> {
-        let of_level_7 = matches!(scope, Scope::Broker(_)).then(|| controller::specs(self));
+        let of_level_7 = matches!(scope, Scope::Broker(_)).then(|| controller_specs(self));
         let older = self.with_kafka(ConfigSpec::of_scope(scope), Some(scope));
         older.chain(of_level_7.into_iter().flatten().copied())
     }
@@ -372,5 +369,16 @@ impl ControllerRegistration {
             level_min: FeatureLevel(level_min?.parse().ok()?),
             level_max: FeatureLevel(level_max?.parse().ok()?),
         })
+    }
+}
+
+/// Returns the controller configs of level 7 that the cluster has.
+pub(crate) fn controller_specs(image: &Image) -> &'static [ConfigSpec] {
+    if image.feature_level() < LEVEL_7 {
+        &[]
+    } else if image.serves_kafka() {
+        LEVEL_7_CLUSTER_CONFIGS
+    } else {
+        &LEVEL_7_CLUSTER_CONFIGS[..1]
     }
 }

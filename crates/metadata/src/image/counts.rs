@@ -1,7 +1,12 @@
 //! Row counts for metrics. They are updated on every change, so a scrape never has to scan the
 //! image.
 
+use std::sync::Arc;
+
 use super::Image;
+use crate::rows::health::{PartitionState, StateCounts};
+use crate::rows::ids::TopicId;
+use crate::rows::partition::Partition;
 
 /// Row counts. The equivalent Kafka metric is given in parentheses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,5 +37,32 @@ impl Image {
     /// Returns the row counts used for metrics.
     pub fn counts(&self) -> Counts {
         self.counts
+    }
+
+    /// Counts the states of `partitions`, visiting each one.
+    pub fn count_states<'a>(
+        &self,
+        partitions: impl Iterator<Item = &'a Arc<Partition>>,
+    ) -> StateCounts {
+        let mut counts = StateCounts::default();
+        let mut known: Option<(TopicId, u32)> = None;
+        for row in partitions {
+            let min_insync = match known {
+                Some((topic, min_insync)) if topic == row.topic_id => min_insync,
+                // A complete ISR satisfies every minimum, which saves the config lookup.
+                _ if row.isr.len() == row.replicas.len() => 1,
+                _ => {
+                    let min_insync = self.min_insync_replicas(row.topic_id);
+                    known = Some((row.topic_id, min_insync));
+                    min_insync
+                }
+            };
+            let count = |state| u32::from(row.is_in_state(state, min_insync));
+            counts.offline += count(PartitionState::Offline);
+            counts.under_min_isr += count(PartitionState::UnderMinIsr);
+            counts.under_replicated += count(PartitionState::UnderReplicated);
+            counts.reassigning += count(PartitionState::Reassigning);
+        }
+        counts
     }
 }

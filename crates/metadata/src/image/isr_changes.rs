@@ -1,7 +1,7 @@
 //! Counts of ISR changes and unclean elections, for metrics. They are neither stored nor hashed.
 
 use super::Image;
-use crate::partition::Partition;
+use crate::rows::partition::Partition;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct IsrChanges {

@@ -1,5 +1,10 @@
 //! Kafka's state in its parsed form, and the image's position in the log that brokers fetch.
 
+mod clients;
+mod cluster;
+mod elections;
+mod fetches;
+
 use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::ops::Bound::{self, Unbounded};
@@ -10,24 +15,24 @@ use imbl::OrdMap;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::Image;
-use crate::ceilings::Ceiling;
-use crate::ids::{BrokerId, DirectoryId, FeatureLevel, TopicId};
-use crate::kafka::broker_min_isr::{BROKER_MIN_ISR, BrokerMinimums};
-use crate::kafka::elections::{
+use crate::rows::ceilings::Ceiling;
+use crate::rows::ids::{BrokerId, DirectoryId, FeatureLevel, TopicId};
+use crate::rows::kafka::elections::{
     COMPARISON_WORKED, LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections,
 };
-use crate::kafka::holds::{HOLDS, UNCHECKED};
-use crate::kafka::lost_offsets::{ABANDONED_OFFSETS, LOST_OFFSETS};
-use crate::kafka::replica_rows::{CEILINGS, GAPS};
-use crate::kafka::served::SERVED;
-use crate::kafka::voters::{ID_BASE, VOTERS};
-use crate::kafka::{Acl, DelegationToken, Hold, KafkaValue, Quota, ScramCredential, Voter};
-use crate::partition::ReplicaKey;
-use crate::property::Property;
-use crate::row::StateHash;
-use crate::scope::{PropertyKey, Scope};
-use crate::size;
-use crate::topic::Topic;
+use crate::rows::kafka::holds::{HOLDS, UNCHECKED};
+use crate::rows::kafka::properties::{
+    ABANDONED_OFFSETS, BROKER_MIN_ISR, BrokerMinimums, LOST_OFFSETS, SERVED,
+};
+use crate::rows::kafka::replica_rows::{CEILINGS, GAPS};
+use crate::rows::kafka::voters::{ID_BASE, VOTERS};
+use crate::rows::kafka::{Acl, DelegationToken, Hold, KafkaValue, Quota, ScramCredential, Voter};
+use crate::rows::partition::ReplicaKey;
+use crate::rows::property::Property;
+use crate::rows::row::StateHash;
+use crate::rows::scope::{PropertyKey, Scope};
+use crate::rows::size;
+use crate::rows::topic::Topic;
 
 /// The parsed properties. The tables can be large, so they own their rows. The rows of the
 /// other fields stay with the image's other properties.

@@ -1,8 +1,8 @@
 //! Lists every row of the image, for snapshots, hashes and databases.
 
 use super::Image;
-use crate::changes::Change;
-use crate::row::Row;
+use crate::rows::changes::Change;
+use crate::rows::row::Row;
 
 impl Image {
     /// Returns the changes that rebuild these rows from an empty image, ordered by kind and key.

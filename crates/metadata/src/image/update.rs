@@ -5,19 +5,19 @@ use std::sync::Arc;
 use imbl::OrdSet;
 
 use super::Image;
-use crate::broker::Broker;
-use crate::changes::Change;
-use crate::dedup::{DedupEntry, DedupKey};
-use crate::events::{Event, EventId};
-use crate::group::Group;
-use crate::hash::row_hash;
-use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, TopicId};
-use crate::kafka::{KafkaValue, MalformedRow};
-use crate::partition::{Partition, PartitionKey};
-use crate::property::Property;
-use crate::row::{Row, Settings};
-use crate::scope::PropertyKey;
-use crate::topic::Topic;
+use crate::rows::broker::Broker;
+use crate::rows::changes::Change;
+use crate::rows::dedup::{DedupEntry, DedupKey};
+use crate::rows::events::{Event, EventId};
+use crate::rows::group::Group;
+use crate::rows::hash::row_hash;
+use crate::rows::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, TopicId};
+use crate::rows::kafka::{KafkaValue, MalformedRow};
+use crate::rows::partition::{Partition, PartitionKey};
+use crate::rows::property::Property;
+use crate::rows::row::{Row, Settings};
+use crate::rows::scope::PropertyKey;
+use crate::rows::topic::Topic;
 
 impl Image {
     pub(crate) fn set_index(&mut self, index: LogIndex) {

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::Image;
-use crate::changes::Change;
-use crate::dedup::DedupEntry;
-use crate::dedup_limits::RecordTotals;
-use crate::ids::LogIndex;
-use crate::names::Principal;
-use crate::row::Row;
-use crate::size;
+use crate::rows::changes::Change;
+use crate::rows::dedup::{DedupEntry, RecordTotals};
+use crate::rows::ids::LogIndex;
+use crate::rows::names::Principal;
+use crate::rows::row::Row;
+use crate::rows::size;
 
 /// Memory accounting. It is not part of snapshots or the state hash.
 #[derive(Clone, Debug, Default)]

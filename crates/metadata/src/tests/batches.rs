@@ -6,7 +6,7 @@ use super::fixtures::{
 use crate::ConfigAction::Set;
 use crate::RejectionCode::{InvalidPartitions, InvalidRequest, StaleBrokerEpoch};
 use crate::Relation::{Equal, Greater, Less, NotEqual};
-use crate::dedup::DEDUP_OPERATIONS_MAX;
+use crate::rows::dedup::DEDUP_OPERATIONS_MAX;
 use crate::{
     Batch, BrokerId, Command, Comparison, DeleteTopic, OPERATIONS_MAX, Operation, PartitionId,
     Reply, Subject, Transaction,

@@ -89,7 +89,7 @@ fn defaults_are_valid_and_canonical() {
     let specs = scopes
         .iter()
         .flat_map(ConfigSpec::of_scope)
-        .chain(crate::config::TOPIC_CONFIGS.iter().copied());
+        .chain(crate::rows::config::TOPIC_CONFIGS.iter().copied());
     for spec in specs.filter(|spec| !spec.default.is_empty()) {
         assert_eq!(
             spec.canonical(spec.name, spec.default).as_deref(),

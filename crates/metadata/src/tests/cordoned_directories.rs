@@ -5,8 +5,8 @@ use crate::ConfigAction::{Append, Delete, Set, Subtract};
 use crate::RejectionCode::{
     InvalidConfig, InvalidReplicaAssignment, InvalidReplicationFactor, UnsupportedVersion,
 };
-use crate::kafka::tests::{kafka_broker, records, serving_at};
 use crate::kafka::{FeatureUpdate, METADATA_VERSION};
+use crate::tests::kafka::{kafka_broker, records, serving_at};
 use crate::{
     AlterConfigs, Batch, BrokerId, Command, ConfigAction, ConfigResource, CordonDirectories,
     DirectoryId, FailDirectories, FeatureLevel, Operation, RegisterBroker, Scope,

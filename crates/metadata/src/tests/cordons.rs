@@ -7,8 +7,7 @@ use crate::RejectionCode::{
     BrokerIdNotRegistered, InvalidConfig, InvalidReplicaAssignment, InvalidReplicationFactor,
 };
 use crate::{
-    Batch, BrokerId, Command, CreatePartitions, FeatureLevel, Operation, Reply, UnregisterBroker,
-    balance,
+    Batch, BrokerId, Command, CreatePartitions, Operation, Reply, UnregisterBroker, balance,
 };
 
 fn grow(count: u32, replicas: Option<&[u32]>) -> Command {
@@ -178,14 +177,6 @@ fn demotion_keeps_a_cordon_and_ends_with_it() {
         assert_eq!(cluster.expect(cordon(1, false)), Reply::CordonSet(true));
         assert_eq!(cluster.hash_without_events(), hash);
     }
-}
-
-#[test]
-fn demotion_is_a_cordon_below_level_8() {
-    let mut cluster = Cluster::at_level_with_brokers(FeatureLevel(7), 1);
-    demote(&mut cluster, 1);
-    assert!(cluster.image.is_cordoned(BrokerId(1)));
-    assert!(!cluster.image.is_demoted(BrokerId(1)));
 }
 
 #[test]

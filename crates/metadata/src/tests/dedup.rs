@@ -2,7 +2,7 @@
 
 use super::fixtures::{Cluster, create, delete, register};
 use crate::RejectionCode::{IdempotencyKeyReused, TooManyRequests, TopicAlreadyExists};
-use crate::dedup::{DEDUP_ENTRIES_MAX, DEDUP_RETENTION_MS};
+use crate::rows::dedup::{DEDUP_ENTRIES_MAX, DEDUP_RETENTION_MS};
 use crate::{Change, Command, LogTime, Principal};
 
 #[test]

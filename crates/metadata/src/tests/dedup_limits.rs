@@ -4,7 +4,7 @@ use dmq_ids::Rng;
 
 use super::fixtures::{Cluster, assigned, by_name, delete, register};
 use crate::RejectionCode::TooManyRequests;
-use crate::dedup::{DEDUP_ENTRIES_MAX, DEDUP_OPERATIONS_MAX, DEDUP_RETENTION_MS};
+use crate::rows::dedup::{DEDUP_ENTRIES_MAX, DEDUP_OPERATIONS_MAX, DEDUP_RETENTION_MS};
 use crate::{
     Batch, Command, DeleteTopic, FeatureLevel, Fingerprint, Idempotency, KeyedWrite, LogTime, Noop,
     OPERATIONS_MAX, Operation, Principal, Rejection,
@@ -189,5 +189,8 @@ fn record_size_does_not_depend_on_the_wording_of_a_rejection() {
     let record = cluster.image.dedup_entries().next().unwrap();
     let mut reworded = crate::DedupEntry::clone(record);
     reworded.outcome.as_mut().unwrap_err().message = "x".repeat(100);
-    assert_eq!(crate::size::record(&reworded), crate::size::record(record));
+    assert_eq!(
+        crate::rows::size::record(&reworded),
+        crate::rows::size::record(record)
+    );
 }

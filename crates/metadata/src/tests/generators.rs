@@ -3,7 +3,7 @@
 use dmq_ids::Rng;
 
 use super::fixtures::{by_name, create_topic};
-use crate::command::Body;
+use crate::commands::Body;
 use crate::{BrokerId, DeleteTopic, Election, Operation, PartitionId, TopicRef, UpdateLeader};
 
 pub(crate) fn one_of<T: Clone>(rng: &mut Rng, all: &[T]) -> T {

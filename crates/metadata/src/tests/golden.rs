@@ -12,7 +12,7 @@ use super::fixtures::{
     set, supporting, topic_id,
 };
 use crate::encoding::{decode_changes, decode_outcome, encode_changes, encode_outcome};
-use crate::hash::with_hashed_bytes;
+use crate::rows::hash::with_hashed_bytes;
 use crate::{
     BrokerEpoch, BrokerId, BrokerSession, ClusterId, Command, CreateTopic, DecodeError,
     DeleteTopic, Election, Envelope, FeatureLevel, Fingerprint, Idempotency, Image, LeaderEpoch,
@@ -315,7 +315,7 @@ fn written_4() -> String {
 
 /// Pins the rows, offsets and snapshot of a cluster that serves Kafka and has been recovered.
 fn written_kafka() -> String {
-    use crate::kafka::tests::{kafka_broker, recover, serving_at};
+    use crate::tests::kafka::{kafka_broker, recover, serving_at};
     let mut cluster = serving_at(FeatureLevel(6), 1);
     let register = Command::RegisterBroker(kafka_broker(2));
     let outcome = cluster.run(register.clone());

@@ -3,10 +3,10 @@
 use dmq_ids::Rng;
 
 use super::fixtures::{Cluster, assigned, brokers, configure, delete, reassign, reassignment, set};
-use crate::kafka::tests::enable;
+use crate::commands::replay;
 use crate::min_isr::Guard;
 use crate::moves::{Goal, JobSpec, Move};
-use crate::undo::legacy;
+use crate::tests::kafka::enable;
 use crate::{
     Command, ConfigAction, EditMoveJob, MIN_INSYNC_REPLICAS, Operation, PartitionState, Principal,
     Transaction, min_isr,
@@ -200,9 +200,9 @@ fn lowering_of_an_older_release_is_converted_and_undone() {
     cluster.expect(reassign("t", 0, &[2]));
     let user = format!("users/lowered-min-isr:{}:3", cluster.topic("t").id);
     cluster.expect(set(&user, "controller_mutation_rate", "1"));
-    assert_eq!(legacy::lowerings(&cluster.image).count(), 1);
+    assert_eq!(replay::lowerings(&cluster.image).count(), 1);
     settle(&mut cluster);
-    assert_eq!(legacy::lowerings(&cluster.image).count(), 0);
+    assert_eq!(replay::lowerings(&cluster.image).count(), 0);
     assert_eq!(own(&cluster), Some(1));
     catch_up(&mut cluster, 0);
     settle(&mut cluster);

@@ -1,7 +1,7 @@
 //! Tests for name and config validation.
 
 use crate::RejectionCode::{InvalidConfig, InvalidTopic};
-use crate::config::{ConfigSpec, TOPIC_CONFIGS};
+use crate::rows::config::{ConfigSpec, TOPIC_CONFIGS};
 use crate::{ClusterId, Host, IdempotencyKey, Rack, TopicConfigs, TopicName};
 
 #[test]

@@ -13,15 +13,16 @@ use crate::RejectionCode::{
     EligibleLeadersNotAvailable, IneligibleReplica, InvalidRequest, PreferredLeaderNotAvailable,
     StaleBrokerEpoch, UnsupportedVersion,
 };
-use crate::kafka::tests::{records, serving};
 use crate::quarantine::Stage::{self, Probation, Quarantined};
 use crate::quarantine::{
     Assessment, Origin, REASON_BYTES_MAX, TRANSACTION_STATE, assess, assess_as, awaits_replica,
     is_exempt, serves,
 };
+use crate::rules::eligibility;
+use crate::tests::kafka::{records, serving};
 use crate::{
     BrokerId, Command, Election, FeatureLevel, Image, MIN_INSYNC_REPLICAS, Partition,
-    SetQuarantine, UnregisterBroker, WallTime, balance, eligibility,
+    SetQuarantine, UnregisterBroker, WallTime, balance,
 };
 
 const SICK: BrokerId = BrokerId(1);

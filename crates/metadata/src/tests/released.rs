@@ -12,8 +12,8 @@ use super::fixtures::{
     unclean_topic,
 };
 use super::generators::one_of;
-use crate::kafka::tests::{kafka_broker, serving_at};
 use crate::kafka::{FeatureUpdate, Hold, HoldCause, METADATA_VERSION};
+use crate::tests::kafka::{kafka_broker, serving_at};
 use crate::{
     BrokerId, BrokerIncarnation, Command, CordonDirectories, DirectoryId, Election, FeatureLevel,
     IsrMember, LeaderRecovery, PartitionId, RegisterBroker, UnregisterBroker, UpdateKafkaFeatures,

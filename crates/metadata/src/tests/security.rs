@@ -7,11 +7,11 @@ use dmq_ids::Rng;
 use super::fixtures::{Cluster, configure};
 use super::generators::one_of;
 use crate::RejectionCode::{InvalidConfig, InvalidRequest};
-use crate::kafka::tests::{records, serving};
 use crate::kafka::{
     Acl, AclOperation, EntityName, KafkaValue, NAME_LENGTH_MAX, PatternType, Permission, Quota,
     QuotaEntity, QuotaKey, ResourceType, ScramCredential, ScramMechanism, ScramUser, acl_id,
 };
+use crate::tests::kafka::{records, serving};
 use crate::{
     ACL_CHANGES_MAX, AlterAcls, AlterScramCredentials, Command, ConfigAction, Envelope, LogIndex,
     Property, QuotaEdit, QuotaUpdate, Scope,

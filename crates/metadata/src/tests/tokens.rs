@@ -75,7 +75,7 @@ fn removal_takes_only_expired_tokens_and_is_in_the_history() {
 fn tokens_take_no_more_than_their_share_of_the_budget() {
     let mut cluster = serving(1);
     let create = |id: &str| Command::CreateToken(owned(id, id));
-    let size = crate::size::property(&owned("zz", "zz").to_property());
+    let size = crate::rows::size::property(&owned("zz", "zz").to_property());
     cluster.state_budget = Some(8 * 100 * size);
     for id in (0..100).map(|id| format!("{id:02}")) {
         cluster.expect(create(&id));

@@ -1,25 +1,69 @@
-//! Finds import cycles between the top-level modules of a crate, which the compiler allows.
+//! Finds import cycles between the top-level modules of a crate, which the compiler allows, and
+//! imports against the order of a crate's layers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::tidy::is_test;
 use crate::workspace::texts;
 
-/// The crates whose top-level modules are layers.
-const CRATES: [&str; 4] = ["runtime", "node", "kafka", "operator"];
+/// The crates whose top-level modules are layers, each with their order, lowest first. A crate
+/// without an order may have any that is free of cycles.
+const CRATES: [(&str, Option<&[&str]>); 5] = [
+    ("runtime", None),
+    ("node", None),
+    ("kafka", None),
+    ("operator", None),
+    (
+        "metadata",
+        Some(&["rows", "image", "rules", "commands", "history", "apply"]),
+    ),
+];
 
-/// Reports every import that is part of a cycle.
+/// The top-level modules that only tests use, and that are therefore in no layer.
+const TEST_MODULES: [&str; 2] = ["fixtures", "tests"];
+
+/// Reports every import that is part of a cycle, or against the order of the layers.
 pub(super) fn findings() -> anyhow::Result<Vec<String>> {
     let mut findings = Vec::new();
-    for name in CRATES {
+    for (name, order) in CRATES {
         let directory = format!("crates/{name}/src/");
         let texts = texts(&[&format!("{directory}*.rs")])?;
         let files = texts.iter().filter(|(path, _)| !is_test(path));
         let files = files.map(|(path, text)| (&path[directory.len()..], text.as_str()));
-        let cyclic = cyclic_imports(&files.collect());
-        findings.extend(cyclic.iter().map(|it| format!("{directory}{it}")));
+        let found = match order {
+            Some(layers) => misordered_imports(layers, &files.collect()),
+            None => cyclic_imports(&files.collect()),
+        };
+        findings.extend(found.iter().map(|finding| format!("{directory}{finding}")));
     }
     Ok(findings)
+}
+
+/// Requires every path from the crate's root to start with the file's own layer or a lower one. A
+/// name or glob from `lib.rs` is reported too, because it does not show which layer it is from.
+fn misordered_imports(layers: &[&str], files: &BTreeMap<&str, &str>) -> Vec<String> {
+    let position = |name: &str| layers.iter().position(|layer| *layer == name);
+    let mut findings = Vec::new();
+    for (&path, text) in files {
+        let from = top_module(path);
+        if path == "lib.rs" || TEST_MODULES.contains(&from) {
+            continue;
+        }
+        let Some(own) = position(from) else {
+            findings.push(format!("{path}: `{from}` is no layer; move it into one"));
+            continue;
+        };
+        for to in root_names(path, &code(text)) {
+            let problem = match position(to) {
+                Some(other) if other <= own => continue,
+                Some(_) => format!("`{from}` must not import the higher layer `{to}`"),
+                None if TEST_MODULES.contains(&to) => continue,
+                None => format!("import from a layer instead of `crate::{to}`"),
+            };
+            findings.push(format!("{path}: {problem}"));
+        }
+    }
+    findings
 }
 
 /// `files` maps the paths under `src` to their text.
@@ -31,16 +75,12 @@ fn cyclic_imports(files: &BTreeMap<&str, &str>) -> Vec<String> {
     // For each pair of modules, the first file in which one imports the other.
     let mut imports = BTreeMap::new();
     for (&path, text) in files {
-        let module_path = path.trim_end_matches(".rs").trim_end_matches("/mod");
-        let top = module_path.split('/').next().unwrap_or_default();
+        let top = top_module(path);
         let Some(&from) = owners.get(top).filter(|owner| **owner == top) else {
             continue;
         };
-        let code = code(text);
-        let relative_root = "super::".repeat(module_path.split('/').count());
-        for root in ["crate::", &relative_root] {
-            let names = code.split(root).skip(1).flat_map(first_segments);
-            for &to in names.filter_map(|name| owners.get(name)) {
+        for name in root_names(path, &code(text)) {
+            if let Some(&to) = owners.get(name) {
                 imports.entry((from, to)).or_insert(path);
             }
         }
@@ -57,6 +97,25 @@ fn cyclic_imports(files: &BTreeMap<&str, &str>) -> Vec<String> {
     let cyclic = cyclic.filter(|&(&(from, to), _)| from != to && reaches(to, from));
     cyclic
         .map(|((from, to), path)| format!("{path}: `{from}` -> `{to}` is part of a cycle"))
+        .collect()
+}
+
+fn module_path(path: &str) -> &str {
+    path.trim_end_matches(".rs").trim_end_matches("/mod")
+}
+
+fn top_module(path: &str) -> &str {
+    module_path(path).split('/').next().unwrap_or_default()
+}
+
+/// Returns the names in the crate's root that the `code` of the file at `path` uses.
+fn root_names<'a>(path: &str, code: &'a str) -> BTreeSet<&'a str> {
+    let relative_root = "super::".repeat(module_path(path).split('/').count());
+    let paths = ["crate::", &relative_root].map(|root| code.split(root).skip(1));
+    paths
+        .into_iter()
+        .flatten()
+        .flat_map(first_segments)
         .collect()
 }
 
@@ -100,7 +159,11 @@ fn owners(library: &str) -> BTreeMap<&str, &str> {
 
 /// Returns the first segment of the path that starts `text`, or of each path in a leading `{...}`.
 fn first_segments(text: &str) -> Vec<&str> {
-    let word_at = |at: usize| text[at..].trim_start().split(|c| !is_identifier(c)).next();
+    let word_at = |at: usize| {
+        let rest = text[at..].trim_start();
+        let word = rest.split(|c| !is_identifier(c) && c != '*').next();
+        word.filter(|word| !word.is_empty())
+    };
     if !text.starts_with('{') {
         return Vec::from_iter(word_at(0));
     }
@@ -166,6 +229,56 @@ mod tests {
             "use crate::fixture;",
         ] {
             assert_eq!(cycles(b), [""; 0], "{b}");
+        }
+    }
+
+    /// Checks one file of a crate with the layers `low`, `middle` and `high`.
+    fn misordered(path: &str, text: &str) -> Vec<String> {
+        misordered_imports(&["low", "middle", "high"], &[(path, text)].into())
+    }
+
+    #[test]
+    fn import_of_a_higher_layer_is_found_without_a_cycle() {
+        let expected = ["middle/deep.rs: `middle` must not import the higher layer `high`"];
+        for text in [
+            "use crate::high::Item;",
+            "use crate::{\n    low::{self, Item},\n    high::*,\n};",
+            "use super::super::high;",
+            "macro_rules! m { () => { $crate::high::f() } }",
+        ] {
+            assert_eq!(misordered("middle/deep.rs", text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn export_of_the_root_cannot_hide_a_layer() {
+        for (text, name) in [
+            ("use crate::Item;", "Item"),
+            ("use crate::facade::Item;", "facade"),
+            ("use crate::*;", "*"),
+            ("use super::{low, *};", "*"),
+        ] {
+            let expected = format!("high.rs: import from a layer instead of `crate::{name}`");
+            assert_eq!(misordered("high.rs", text), [expected]);
+        }
+    }
+
+    #[test]
+    fn module_outside_the_layers_is_found() {
+        let expected = ["other.rs: `other` is no layer; move it into one"];
+        assert_eq!(misordered("other.rs", ""), expected);
+    }
+
+    #[test]
+    fn lower_layers_and_test_modules_may_be_imported() {
+        for (path, text) in [
+            ("middle.rs", "use crate::{low::high, middle::Item,};"),
+            ("middle/deep.rs", "use super::high;"),
+            ("low.rs", "#[cfg(test)]\nuse crate::tests::generators;"),
+            ("fixtures/deep.rs", "use crate::{Item, high};"),
+            ("lib.rs", "pub mod facade { pub use crate::high::Item; }"),
+        ] {
+            assert_eq!(misordered(path, text), [""; 0], "{text}");
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::workspace::{root, texts};
 
 /// The crates that replay old entries and read old rows, and the tools that test them.
 const EXEMPT: [&str; 3] = ["crates/metadata/", "crates/store/", "crates/dev/"];
-const DEFINITIONS: &str = "crates/metadata/src/ids.rs";
+const DEFINITIONS: &str = "crates/metadata/src/rows/ids.rs";
 
 pub(super) fn findings() -> anyhow::Result<Vec<String>> {
     let definitions = std::fs::read_to_string(root().join(DEFINITIONS)).context(DEFINITIONS)?;

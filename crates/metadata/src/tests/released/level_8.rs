@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use dmq_ids::Rng;
 
 use super::{BROKERS, ENTRIES, TOPICS, any_level_7_command, below, brokers, serving_kafka_4_3};
-use crate::kafka::tests::recover;
 use crate::longest_log::{Coverage, LogChoice};
 use crate::min_isr::Lowering;
 use crate::moves::{Goal, JobEdit, JobId, JobSpec, JobState, Move};
 use crate::quarantine::Stage;
 use crate::tests::fixtures::{self, Cluster, by_name, elect, reassignment, set};
 use crate::tests::generators::one_of;
+use crate::tests::kafka::recover;
 use crate::throttle::{LISTS, RATES};
 use crate::undo::{self, Undo};
 use crate::{

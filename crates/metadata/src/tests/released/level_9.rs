@@ -7,7 +7,6 @@ use dmq_ids::Rng;
 
 use super::{BROKERS, ENTRIES, KAFKA_4_3, TOPICS, below, brokers, level_8};
 use crate::events::{EventKind, EventSubject, Evidence};
-use crate::kafka::tests::{recover, set_voters};
 use crate::kafka::{FeatureUpdate, METADATA_VERSION};
 use crate::moves::{GoalKind, JobState, Progress};
 use crate::tests::fixtures::{
@@ -15,6 +14,7 @@ use crate::tests::fixtures::{
     kafka_broker, reassign, set, topic_name,
 };
 use crate::tests::generators::one_of;
+use crate::tests::kafka::{recover, set_voters};
 use crate::tests::security::{acl, alter_acls, alter_scram, credential, set_quota, user};
 use crate::throttle::{LISTS, RATES};
 use crate::{

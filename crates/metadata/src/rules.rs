@@ -1,0 +1,21 @@
+//! The rules that read an image: where replicas go, which one leads, and which configs are valid.
+//!
+//! They return rows and changes, and know no command. Every change to a partition goes through
+//! `election::successor`.
+
+pub mod ceilings;
+pub(crate) mod config;
+mod departures;
+pub(crate) mod directories;
+pub(crate) mod election;
+pub(crate) mod eligibility;
+pub(crate) mod gaps;
+pub(crate) mod kafka;
+pub mod kept_leaders;
+pub mod longest_log;
+pub(crate) mod moves;
+pub(crate) mod placement;
+pub mod quarantine;
+pub mod reassignment;
+pub(crate) mod replay;
+pub(crate) mod restart;
