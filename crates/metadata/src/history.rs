@@ -10,6 +10,7 @@ mod frozen;
 mod lookup;
 mod message;
 mod record;
+mod replay;
 #[cfg(test)]
 mod tests;
 

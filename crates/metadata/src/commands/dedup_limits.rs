@@ -1,7 +1,7 @@
 //! Limits on idempotency records, and how long a rejected sender must wait.
 //!
-//! Below feature level 6, all accounts share the limits on records and operations. From level 6
-//! these limits apply per account, and the table also has a capacity in bytes:
+//! The limits on records and operations apply per account, and the table also has a capacity in
+//! bytes:
 //!
 //! - An account can add a record as long as it uses less space than remains free. One account can
 //!   therefore fill half of the table, the next one half of the remainder, and so on.
@@ -11,6 +11,7 @@
 
 use std::sync::Arc;
 
+use super::replay;
 use super::{Command, Operation};
 use crate::image::Image;
 use crate::rows::dedup::{DEDUP_ENTRIES_MAX, DEDUP_OPERATIONS_MAX, DedupEntry, RecordTotals};
@@ -86,15 +87,10 @@ impl KeyedWrite {
     /// Returns how many milliseconds of log time must pass after `now` until enough records have
     /// expired for this write, assuming that no new ones are added.
     pub fn wait_ms(&self, image: &Image, now: LogTime) -> u64 {
-        let until = if has_shares(image) {
-            let own = image.records_by_age(&self.principal);
-            let counted = self.cleared_at(image, own, |own, _| self.is_at_own_limit(own));
-            let is_full = |own, all| self.lacks_space(own, all);
-            counted.max(self.cleared_at(image, image.dedup_by_age(), is_full))
-        } else {
-            let is_full = |_, all| self.count_limit(all).is_some();
-            self.cleared_at(image, image.dedup_by_age(), is_full)
-        };
+        let own = image.records_by_age(&self.principal);
+        let counted = self.cleared_at(image, own, |own, _| self.is_at_own_limit(own));
+        let is_full = |own, all| self.lacks_space(own, all);
+        let until = counted.max(self.cleared_at(image, image.dedup_by_age(), is_full));
         until.0.saturating_sub(now.0)
     }
 
@@ -108,10 +104,7 @@ impl KeyedWrite {
     pub(crate) fn exceeded_limit(&self, image: &Image) -> Option<String> {
         let (own, all) = image.record_totals(&self.principal);
         if !has_shares(image) {
-            let (max, what) = self.count_limit(all)?;
-            return Some(format!(
-                "the cluster has reached its limit of {max} {what} per 5 minutes"
-            ));
+            return replay::exceeded_shared_limit(all, self.has_operations);
         }
         let name = &self.principal;
         if self.is_at_own_limit(own) {
@@ -125,17 +118,9 @@ impl KeyedWrite {
         })
     }
 
-    /// Returns the record or operation limit that `totals` has reached, with its unit.
-    fn count_limit(&self, totals: RecordTotals) -> Option<(usize, &'static str)> {
-        if totals.count >= DEDUP_ENTRIES_MAX {
-            return Some((DEDUP_ENTRIES_MAX, "idempotency keys"));
-        }
-        (self.has_operations && totals.operations >= DEDUP_OPERATIONS_MAX)
-            .then_some((DEDUP_OPERATIONS_MAX, "idempotent batch operations"))
-    }
-
     fn is_at_own_limit(&self, own: RecordTotals) -> bool {
-        self.priority != Priority::Admin && self.count_limit(own).is_some()
+        let lacks_operations = self.has_operations && own.operations >= DEDUP_OPERATIONS_MAX;
+        self.priority != Priority::Admin && (own.count >= DEDUP_ENTRIES_MAX || lacks_operations)
     }
 
     fn lacks_space(&self, own: RecordTotals, all: RecordTotals) -> bool {

@@ -1,5 +1,7 @@
-//! Reads the forms in which data from below level 8 has its undo records. The controller converts
-//! them, and `apply` recognises the marks, so they must never change.
+//! What old entries and rows need from below feature level 10. None of it may ever change.
+//!
+//! Data from below level 8 has its undo records in other forms. The controller converts them, and
+//! `apply` recognises the marks.
 //!
 //! - A lowering is a config of the user `lowered-min-isr:TOPIC_ID:PREVIOUS`.
 //! - Our list of throttled replicas ends with a pair for a partition that cannot exist, whose broker
@@ -10,6 +12,7 @@ use super::proposals::throttle::Pairs;
 use super::proposals::undo::edit;
 use super::{AlterConfigs, ConfigResource, Operation};
 use crate::image::Image;
+use crate::rows::dedup::{DEDUP_ENTRIES_MAX, DEDUP_OPERATIONS_MAX, RecordTotals};
 use crate::rows::names::Principal;
 use crate::rows::property::Property;
 use crate::rows::scope::Scope;
@@ -62,4 +65,19 @@ pub(crate) fn mark(pairs: &Pairs) -> (u32, u32) {
 
 pub(crate) fn is_marked([leader, follower]: [Option<u64>; 2]) -> bool {
     leader.is_some_and(|rate| follower == Some(rate.saturating_add(1)))
+}
+
+/// Describes the limit on idempotency records that a write would exceed below level 6, where all
+/// accounts share the limits.
+pub(super) fn exceeded_shared_limit(all: RecordTotals, has_operations: bool) -> Option<String> {
+    let (max, what) = if all.count >= DEDUP_ENTRIES_MAX {
+        (DEDUP_ENTRIES_MAX, "idempotency keys")
+    } else if has_operations && all.operations >= DEDUP_OPERATIONS_MAX {
+        (DEDUP_OPERATIONS_MAX, "idempotent batch operations")
+    } else {
+        return None;
+    };
+    Some(format!(
+        "the cluster has reached its limit of {max} {what} per 5 minutes"
+    ))
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::actions::Action;
 use super::frozen::{self, EVIDENCE_BYTES_MAX, QUOTED_BYTES_MAX, one_line};
 use super::message;
+use super::replay;
 use crate::image::Image;
 use crate::image::history::{HISTORY_BYTES_MAX, History, size};
 use crate::rows::changes::Change;
@@ -19,6 +20,9 @@ const SEPARATE_BYTES_MAX: usize = HISTORY_BYTES_MAX / 8;
 /// An entry displaces its own events only if they count more than this.
 const ROOM_BYTES_MAX: usize = HISTORY_BYTES_MAX / 3;
 
+/// Chooses the event that a full history drops.
+type NextToDrop = fn(&History) -> Option<EventId>;
+
 /// Stores the actions of the entry that is being applied, and appends the changes to `rows`.
 pub(crate) fn record(
     image: &mut Image,
@@ -30,37 +34,45 @@ pub(crate) fn record(
     if level < FeatureLevel::EVENTS || actions.is_empty() {
         return;
     }
-    let first = EventId {
-        index: image.index(),
-        position: 0,
-    };
     let mut events: Vec<Arc<Event>> = actions.iter().map(|it| event(it, time)).collect();
-    let is_fair = level >= FeatureLevel::FAIR_HISTORY;
-    let next_to_drop = if is_fair {
-        History::oldest_of_flood
-    } else {
-        History::oldest_of_largest_kind
-    };
-    let trim = |image: &mut Image, bytes_max: usize, rows: &mut Vec<Change>| {
-        while image.history().bytes() > bytes_max
-            && let Some(id) = next_to_drop(image.history())
-        {
-            image.delete_event(id);
-            rows.push(Change::DeleteEvent(id));
-        }
-    };
-    if is_fair {
-        let bytes = |events: &[Arc<Event>]| events.iter().map(|it| size(it)).sum::<usize>();
-        if bytes(&events) > SEPARATE_BYTES_MAX {
-            events = merge_configs(events);
-        }
-        let room = bytes(&events).min(ROOM_BYTES_MAX);
-        trim(image, HISTORY_BYTES_MAX - room, rows);
+    if level < FeatureLevel::FAIR_HISTORY {
+        return replay::record_at_level_9(image, events, rows);
     }
+    let bytes = |events: &[Arc<Event>]| events.iter().map(|event| size(event)).sum::<usize>();
+    if bytes(&events) > SEPARATE_BYTES_MAX {
+        events = merge_configs(events);
+    }
+    let room = bytes(&events).min(ROOM_BYTES_MAX);
+    trim(
+        image,
+        HISTORY_BYTES_MAX - room,
+        History::oldest_of_flood,
+        rows,
+    );
+    append(image, events, History::oldest_of_flood, rows);
+}
+
+/// Stores the events of the entry that is being applied, and trims the history after each one.
+pub(super) fn append(
+    image: &mut Image,
+    events: Vec<Arc<Event>>,
+    next_to_drop: NextToDrop,
+    rows: &mut Vec<Change>,
+) {
+    let index = image.index();
     for (position, event) in (0..).zip(events) {
-        let event = insert(image, EventId { position, ..first }, event);
+        let event = insert(image, EventId { index, position }, event);
         rows.push(Change::PutEvent(event));
-        trim(image, HISTORY_BYTES_MAX, rows);
+        trim(image, HISTORY_BYTES_MAX, next_to_drop, rows);
+    }
+}
+
+fn trim(image: &mut Image, bytes_max: usize, next_to_drop: NextToDrop, rows: &mut Vec<Change>) {
+    while image.history().bytes() > bytes_max
+        && let Some(id) = next_to_drop(image.history())
+    {
+        image.delete_event(id);
+        rows.push(Change::DeleteEvent(id));
     }
 }
 

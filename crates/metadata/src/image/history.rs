@@ -111,13 +111,13 @@ impl History {
         Some(event)
     }
 
-    /// Returns the event to drop at level 9, which ignores actors.
+    /// Returns the event to drop if actors are ignored.
     pub(crate) fn oldest_of_largest_kind(&self) -> Option<EventId> {
         Some(self.oldest(self.largest_kind()?.1)?.id)
     }
 
-    /// Returns the event to drop from level 10. A flood is the account or the kind that takes the
-    /// most space. An account loses an event of its largest kind, and a kind one of its largest
+    /// Returns the event to drop from a full history. A flood is the account or the kind that takes
+    /// the most space. An account loses an event of its largest kind, and a kind one of its largest
     /// account.
     pub(crate) fn oldest_of_flood(&self) -> Option<EventId> {
         let (kind_bytes, kind) = self.largest_kind()?;

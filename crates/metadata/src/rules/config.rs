@@ -89,7 +89,6 @@ impl<'a> Rules<'a> {
         name: &'n str,
         value: &str,
     ) -> Result<(NamedConfig<'n>, String), Rejection> {
-        self.check_level(scope, name, value)?;
         let config = self.find(scope, name)?;
         if self.serves_kafka() {
             return Ok((config, config.spec.canonical_with_kafka(name, value)?));
@@ -165,27 +164,6 @@ impl<'a> Rules<'a> {
                 )
             });
         Err(unknown_in(scope, name, &advice.unwrap_or_default()))
-    }
-
-    /// Names the level if raising it is all that a value needs. This also stops the controller
-    /// configs of level 7, which `apply` would store as open-ended configs that have no effect.
-    fn check_level(self, scope: Option<&Scope>, name: &str, value: &str) -> Result<(), Rejection> {
-        if self.level >= LEVEL_7 || matches!(scope, Some(Scope::Group(_))) {
-            return Ok(());
-        }
-        let accepts = |rules: Self| {
-            let config = rules.find(scope, name);
-            config.is_ok_and(|it| it.spec != ADDITIONAL && it.spec.kind.canonical(value).is_some())
-        };
-        let is_new = (matches!(scope, Some(Scope::Broker(_))) && of_level_7(name).is_some())
-            || (self.serves_kafka() && !accepts(Self::LEVEL_6) && accepts(Self::WIDEST));
-        if !is_new {
-            return Ok(());
-        }
-        let level = self.level;
-        let rule = format!("requires feature level {LEVEL_7}, but the cluster is at level {level}");
-        let code = RejectionCode::InvalidConfig;
-        Err(Rejection::new(code, name, value, &rule))
     }
 
     fn level_note(self) -> String {

@@ -100,7 +100,8 @@ fn limits_are_shared_by_all_accounts_below_level_6() {
     let rejection = send(&mut cluster, ADMIN, &batch).unwrap_err();
     let rule = "limit of 250000 idempotent batch operations per 5 minutes";
     assert!(rejection.message.ends_with(rule), "{rejection}");
-    assert_exact_wait(&mut cluster, ADMIN, &batch);
+    cluster.log_time += DEDUP_RETENTION_MS;
+    send(&mut cluster, ADMIN, &batch).unwrap();
 }
 
 #[test]

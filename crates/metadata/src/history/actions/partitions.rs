@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{Action, Collector, RELATED_MAX};
 use crate::commands::{Command, OPERATIONS_MAX, Operation, unclean_elections};
-use crate::history::frozen;
+use crate::history::{frozen, replay};
 use crate::rows::changes::Change;
 use crate::rows::events::{EventKind, EventSubject};
 use crate::rows::ids::{BrokerId, JobId, TopicId};
@@ -79,7 +79,9 @@ impl Collector<'_> {
             self.add_grouped(elected, ELECTED_TOPICS_MAX);
         } else {
             self.actions.extend(others);
-            self.add_level_9_elections(elected);
+            let shared = self.action(EventKind::LeaderElected, EventSubject::Cluster);
+            self.actions
+                .extend(replay::level_9_elections(elected, shared));
         }
     }
 
@@ -135,19 +137,6 @@ impl Collector<'_> {
             let detail = detail(group.kind, old, new);
             format!("{}:{} ({detail})", topic.name, new.partition_id)
         });
-    }
-
-    /// The shared action does not list its topics.
-    fn add_level_9_elections(&mut self, elected: Vec<Action>) {
-        if elected.len() <= ELECTED_TOPICS_MAX {
-            return self.actions.extend(elected);
-        }
-        let mut all = self.action(EventKind::LeaderElected, EventSubject::Cluster);
-        for action in &elected {
-            all.names.append(&action.names);
-            all.partitions += action.partitions;
-        }
-        self.actions.push(all);
     }
 }
 

@@ -120,21 +120,6 @@ fn controller_configs_are_visible_but_never_sent() {
 #[test]
 fn rejection_below_level_7_names_the_level() {
     let mut cluster = serving(6);
-    for (owner, name, value) in [
-        (DEFAULTS, "delete.topic.enable", "false"),
-        (DEFAULTS, TIERED_STORAGE, "true"),
-        (DEFAULTS, MIN_SESSION, "1"),
-        (DEFAULTS, "log.retention.ms", "-2"),
-        ("orders", "retention.bytes", "-2"),
-        ("orders", "cleanup.policy", ""),
-        ("orders", "internal.segment.bytes", "100"),
-        ("orders", "future.ms", "1"),
-        ("groups/g", SESSION, "6000"),
-    ] {
-        let rejection = configure(owner, Set, name, value).check_for(&cluster.image);
-        let rejection = rejection.unwrap_err();
-        assert!(rejection.message.contains("level 7"), "{rejection}");
-    }
     expect_invalid(
         &mut cluster,
         set("orders", REMOTE_STORAGE, "true"),
