@@ -23,15 +23,26 @@ impl CoordinatorTransfer {
         image: &Image,
         applied: impl Fn(BrokerId) -> Option<u64>,
     ) -> Option<Command> {
-        let awaited = self.awaited.take();
         let mut quarantines = image.quarantines();
-        let (id, stored) =
-            quarantines.find(|(id, _)| quarantine::keeps_coordinators(image, *id))?;
-        self.awaited = Some((id, image.kafka_offset()));
-        let (_, offset) = awaited.filter(|(broker, _)| *broker == id)?;
-        if applied(id) < Some(offset) {
-            self.awaited = awaited;
+        let Some((id, stored)) =
+            quarantines.find(|(id, _)| quarantine::keeps_coordinators(image, *id))
+        else {
+            self.awaited = None;
             return None;
+        };
+        let latest = (id, image.kafka_offset());
+        match self.awaited {
+            Some((broker, offset)) if broker == id => {
+                if applied(id) < Some(offset) {
+                    return None;
+                }
+                // If this attempt moves nothing, the next one needs new evidence.
+                self.awaited = Some(latest);
+            }
+            _ => {
+                self.awaited = Some(latest);
+                return None;
+            }
         }
         let transfer = quarantine::assess_repeated(image, id);
         let broker = image.broker(id)?;

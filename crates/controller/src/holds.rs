@@ -36,6 +36,14 @@ pub enum Review {
     NewlyHeld,
 }
 
+/// The last heartbeat that renewed a broker's session.
+#[derive(Clone, Copy, Debug, Default)]
+struct LastHeartbeat {
+    at: Duration,
+    /// The end of the metadata that the broker has applied, once it has reported one.
+    applied: Option<u64>,
+}
+
 /// How far each broker has fetched from this leader.
 #[derive(Debug, Default)]
 pub struct Positions {
@@ -44,10 +52,7 @@ pub struct Positions {
     brokers: BTreeMap<u32, Position>,
     /// The held processes that use the ID of a broker, but are known not to be that broker.
     duplicates: BTreeMap<u32, LastFetch>,
-    /// When each broker's session was last renewed by a heartbeat.
-    heartbeats: BTreeMap<u32, Duration>,
-    /// The end of the metadata that each broker had applied at its last heartbeat.
-    applied: BTreeMap<BrokerId, u64>,
+    heartbeats: BTreeMap<BrokerId, LastHeartbeat>,
     /// When this node was last seen not to be the active controller, or when the listener started.
     cleared_at: Option<Duration>,
     /// The held processes that the driver knows of.
@@ -184,29 +189,34 @@ impl Positions {
         self.duplicates.insert(broker, last).is_none()
     }
 
-    pub fn record_heartbeat(&mut self, broker: u32, now: Duration) {
-        self.heartbeats.insert(broker, now);
+    pub fn record_heartbeat(&mut self, broker: BrokerId, now: Duration) {
+        self.heartbeats.entry(broker).or_default().at = now;
     }
 
+    /// Adds an offset to the heartbeat that was just recorded.
     pub fn record_applied(&mut self, broker: BrokerId, end: u64) {
-        self.applied.insert(broker, end);
+        if let Some(last) = self.heartbeats.get_mut(&broker) {
+            last.applied = Some(end);
+        }
     }
 
     pub fn applied_offset(&self, broker: BrokerId) -> Option<u64> {
-        self.applied.get(&broker).copied()
+        self.heartbeats.get(&broker)?.applied
     }
 
     /// Returns the brokers whose last heartbeat arrived at `since` or later.
     pub fn heartbeats_since(&self, since: Duration) -> Heartbeats {
-        let is_recent = |id: &BrokerId| self.heartbeats.get(&id.0).is_some_and(|at| *at >= since);
-        let recent = self.applied.iter().filter(|(id, _)| is_recent(id));
-        recent.map(|(id, end)| (*id, *end)).collect()
+        let recent = self.heartbeats.iter().filter(|(_, last)| last.at >= since);
+        recent
+            .filter_map(|(id, last)| Some((*id, last.applied?)))
+            .collect()
     }
 
     /// A broker that has sent this leader no heartbeat counts from the start of the leadership.
-    pub fn heartbeat_age(&self, broker: u32, now: Duration) -> Duration {
-        let last = self.heartbeats.get(&broker).copied().or(self.cleared_at);
-        last.map_or(Duration::ZERO, |at| now.saturating_sub(at))
+    pub fn heartbeat_age(&self, broker: BrokerId, now: Duration) -> Duration {
+        let last = self.heartbeats.get(&broker).map(|last| last.at);
+        last.or(self.cleared_at)
+            .map_or(Duration::ZERO, |at| now.saturating_sub(at))
     }
 
     /// Returns the end of the broker's log, unless it is unknown or the broker is held.
@@ -239,7 +249,7 @@ impl Positions {
 
     pub fn contacts(&self, term: Term, now: Duration) -> Contacts {
         let heartbeats = self.heartbeats.iter().filter(|_| term == self.term);
-        let ages = heartbeats.map(|(id, at)| (BrokerId(*id), now.saturating_sub(*at)));
+        let ages = heartbeats.map(|(id, last)| (*id, now.saturating_sub(last.at)));
         Contacts {
             fetched: self.following(term),
             heartbeat_ages: ages.collect(),
@@ -254,7 +264,10 @@ impl Positions {
                 .then_some(last.offset),
             None => (!self.duplicates.contains_key(id)).then_some(0),
         };
-        let ids = self.brokers.keys().chain(self.heartbeats.keys());
+        let ids = self
+            .brokers
+            .keys()
+            .chain(self.heartbeats.keys().map(|id| &id.0));
         ids.filter(|_| term == self.term)
             .filter_map(|id| Some((BrokerId(*id), offset(id)?)))
             .collect()
@@ -349,7 +362,10 @@ impl Positions {
         self.duplicates.retain(|_, last| is_recent(&last.at));
         self.brokers.retain(|id, Position { last, .. }| {
             is_recent(&last.at)
-                || self.heartbeats.get(id).is_some_and(is_recent)
+                || self
+                    .heartbeats
+                    .get(&BrokerId(*id))
+                    .is_some_and(|heartbeat| is_recent(&heartbeat.at))
                 || last.state == FetchState::Foreign
                 || last.is_held(&is_lost, now)
                 || self.duplicates.contains_key(id)

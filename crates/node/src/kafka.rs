@@ -169,7 +169,7 @@ impl Kafka {
         let brokers = view.image.brokers().filter(|broker| broker.kafka.is_some());
         let progress = |id| BrokerProgress {
             id,
-            heartbeat_age: positions.heartbeat_age(id, now),
+            heartbeat_age: positions.heartbeat_age(BrokerId(id), now),
             lag: positions.served_offset(id).map(|it| end.saturating_sub(it)),
             certificate: presented.get(&BrokerId(id)).copied(),
         };

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use dmq_api::rest::kafka::KafkaResponse;
 use dmq_crd::names::CLEAN_UP_FINALIZER;
-use dmq_crd::{DmqMetadataCluster, Readiness};
+use dmq_crd::{DmqMetadataCluster, DmqTopicStatus, DmqUserStatus, Readiness};
 use kube::{Resource, ResourceExt as _};
 
 pub use self::verdict::{Progress, Verdict, reason};
@@ -24,9 +24,22 @@ pub use self::verdict::{Progress, Verdict, reason};
 /// Leaves room for an account's name in a principal of 255 bytes.
 const ORIGIN_MAX: usize = 180;
 
+/// The status of a `DmqTopic` or a `DmqUser`.
+pub trait EntityStatus: Clone + Default + PartialEq + AsMut<Readiness> {
+    /// Resets every field except the conditions and the observed generation.
+    fn keep_only_readiness(&mut self) {
+        let readiness = self.as_mut().clone();
+        *self = Self::default();
+        *self.as_mut() = readiness;
+    }
+}
+
+impl EntityStatus for DmqTopicStatus {}
+impl EntityStatus for DmqUserStatus {}
+
 /// A `DmqTopic` or a `DmqUser`.
 pub trait Entity: Resource<DynamicType = ()> + Sized {
-    type Status: Clone + Default + PartialEq + AsMut<Readiness>;
+    type Status: EntityStatus;
 
     /// Returns the name of the quorum.
     fn cluster(&self) -> &str;

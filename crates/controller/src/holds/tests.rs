@@ -43,9 +43,9 @@ fn stuck_fetch_is_remembered_while_the_broker_sends_heartbeats() {
     let states = [FetchState::Behind, FetchState::Snapshot, FetchState::Lost];
     for (id, state) in (1..).zip(states) {
         positions.record(id, fetched(state, start), None);
-        positions.record_heartbeat(id, start + LISTED_FOR);
+        positions.record_heartbeat(BrokerId(id), start + LISTED_FOR);
     }
-    positions.record_heartbeat(4, start);
+    positions.record_heartbeat(BrokerId(4), start);
     positions.expire(|_| true, start + LISTED_FOR);
     assert_eq!(
         positions.following(Term(3)),

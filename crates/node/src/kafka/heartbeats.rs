@@ -73,7 +73,7 @@ impl Service {
         let mut positions = self.kafka.positions();
         // During a hold, a broker needs no registration to shut down.
         if !outcome.should_shut_down {
-            positions.record_heartbeat(outcome.broker.0, uptime());
+            positions.record_heartbeat(outcome.broker, uptime());
         }
         Ok(outcome)
     }

@@ -100,13 +100,14 @@ pub fn plan(
     record(status, name, topic, all);
     (status.unmanaged_configs)
         .retain(|it| configs::is_overridden(topic, it) && !wanted.contains_key(it));
-    let minimums = configs::min_isr(wanted.get(MIN_ISR), all)
-        ..configs::min_isr(topic.configs.get(MIN_ISR), all);
-    let needs_lower_minimum = !status.unmanaged_configs.iter().any(|it| it == MIN_ISR)
-        && minimums.contains(&count(spec.replicas));
+    let wanted_minimum = configs::min_isr(wanted.get(MIN_ISR), all);
+    let current_minimum = configs::min_isr(topic.configs.get(MIN_ISR), all);
+    let factor = count(spec.replicas);
+    let manages_minimum = !status.unmanaged_configs.iter().any(|name| name == MIN_ISR);
+    let must_lower_first = manages_minimum && wanted_minimum <= factor && factor < current_minimum;
     let (replicas, verdict) = match replicas::next(resource, topic, all, status) {
         // The controller would judge the job by the current minimum ISR, so that changes first.
-        Ok(Some(ReplicasStep::Start(_))) if needs_lower_minimum => {
+        Ok(Some(ReplicasStep::Start(_))) if must_lower_first => {
             let message = format!("The job starts once {MIN_ISR} is lowered");
             (
                 None,

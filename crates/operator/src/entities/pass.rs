@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_crd::names::{CLEAN_UP_FINALIZER, STATUS_FIELD_MANAGER};
-use dmq_operator_core::entities::{Claim, Entity, Progress, Verdict, claims, reason};
+use dmq_operator_core::entities::{
+    Claim, Entity, EntityStatus as _, Progress, Verdict, claims, reason,
+};
 use futures::StreamExt as _;
 use futures::stream::iter;
 use jiff::Timestamp;
@@ -234,7 +236,7 @@ impl<K: Reconcile> Pass<K> {
         let verdict = match (&self.access, claim) {
             (_, Claim::Lost(rival)) => {
                 // The rest of the status would say that this resource manages the target.
-                *status.as_mut() = std::mem::take(&mut status).as_mut().clone();
+                status.keep_only_readiness();
                 let message = format!(
                     "{} {rival} already manages {}",
                     K::kind(&()),
