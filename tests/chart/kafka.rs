@@ -52,9 +52,20 @@ fn output_is_repeatable_and_the_quorum_has_no_unknown_field() {
     );
     let config = &quorum["spec"]["config"];
     assert_eq!(
-        [&config["log.level"], &config["kafka.sizes.listener"]],
+        [&config["log.level"], &config["kafka.brokers.listener"]],
         ["debug", "INTERNAL"]
     );
+}
+
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
+fn value_with_a_former_key_name_replaces_the_default() {
+    let values = json!({"quorum": {"config": {"kafka.sizes.listener": "OTHER"}}});
+    let quorum = object(&values, "DmqMetadataCluster", "kafka-meta");
+    let config = &quorum["spec"]["config"];
+    assert_eq!(config["kafka.sizes.listener"], "OTHER");
+    assert_eq!(config.get("kafka.brokers.listener"), None);
+    assert_eq!(config["kafka.brokers.sasl-user"], "broker");
 }
 
 #[test]

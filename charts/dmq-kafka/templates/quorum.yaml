@@ -29,14 +29,13 @@ config:
   {{- with .Values.scram.tokenSecretName }}
   kafka.tokens.secret-key-file: {{ . }}/secret-key
   {{- end }}
-  # These are the former names of kafka.brokers.*, so that values can override them under either.
-  kafka.sizes.listener: INTERNAL
-  kafka.sizes.security-protocol: {{ $security.internalProtocol }}
-  kafka.sizes.sasl-mechanism: PLAIN
-  kafka.sizes.sasl-user: broker
-  kafka.sizes.sasl-password-file: {{ $name }}-passwords/broker
+  kafka.brokers.listener: INTERNAL
+  kafka.brokers.security-protocol: {{ $security.internalProtocol }}
+  kafka.brokers.sasl-mechanism: PLAIN
+  kafka.brokers.sasl-user: broker
+  kafka.brokers.sasl-password-file: {{ $name }}-passwords/broker
   {{- if $security.replication }}
-  kafka.sizes.ca-file: {{ $name }}-meta-replication-tls/ca.crt
+  kafka.brokers.ca-file: {{ $name }}-meta-replication-tls/ca.crt
   {{- end }}
 {{- end -}}
 
@@ -49,6 +48,14 @@ config:
 {{- $security := include "dmq-kafka.security" . | fromJson }}
 {{- $domain := include "dmq-kafka.brokerDomain" . }}
 {{- $spec := mergeOverwrite (include "dmq-kafka.quorum" . | fromYaml) (deepCopy .Values.quorum) }}
+{{- /* The operator converts a key's former name, unless a default above has its current one. */}}
+{{- $given := (.Values.quorum).config | default dict }}
+{{- range keys $given }}
+{{- $current := regexReplaceAll "^kafka[.]sizes[.]" . "kafka.brokers." }}
+{{- if not (hasKey $given $current) }}
+{{- $_ := unset $spec.config $current }}
+{{- end }}
+{{- end }}
 {{- $_ := set $spec "config" (include "dmq-kafka.strings" $spec.config | fromYaml) }}
 {{- $_ := set $spec "brokerRevision" (include "dmq-kafka.revision" .) }}
 {{- /* YAML reads an unquoted `off` as false. */}}
