@@ -56,7 +56,7 @@ async fn configs_are_set_shown_with_their_source_and_unset() -> anyhow::Result<(
             (0, set, "topic orders: 2 configs changed"),
             (
                 0,
-                "config set topics orders 'cleanup.policy=[compact,delete]'",
+                "configs set topics orders 'cleanup.policy=[compact,delete]'",
                 "0 configs changed",
             ),
             (
@@ -643,7 +643,10 @@ async fn acls_are_added_listed_and_removed() -> anyhow::Result<()> {
         rows(&shell, "acls list")?,
         ["TOPIC PREFIXED ord User:bob 127.0.0.1 WRITE DENY"]
     );
-    let last = shell.exits(0, "dmqctl acls remove --topic ord --pattern any --force")?;
+    let last = shell.exits(
+        0,
+        "dmqctl acls remove --topic ord --resource-pattern-type any --force",
+    )?;
     assert!(
         last.contains("Removed 1") && !last.contains("warning"),
         "{last}"
@@ -658,7 +661,7 @@ async fn acls_of_a_principal_are_removed_together() -> anyhow::Result<()> {
     shell.out(
         "dmqctl acls add --allow-principal User:ann,User:anna --consumer --topic a --group g
          dmqctl acls add --deny-principal User:ann --deny-host 127.0.0.1 --topic b \
-         --pattern prefixed",
+         --resource-pattern-type prefixed",
     )?;
     let remove = |flags: &str| format!("acls remove --principal User:ann {flags}");
     check(

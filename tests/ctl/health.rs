@@ -1,8 +1,9 @@
 //! Checks that every node and every tool reports the same health.
 
 use anyhow::Context as _;
-use dmq_api::rest::health::{PartitionStatusList, QuorumHealth, QuorumStatus};
+use dmq_api::rest::health::{QuorumHealth, QuorumStatus};
 use dmq_api::rest::history::HistoryPage;
+use dmq_api::rest::summary::PartitionList;
 use dmq_harness::local::{Quorum, wait_until};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -113,9 +114,9 @@ async fn summary_filters_check_and_metrics_agree_on_partition_states() -> anyhow
         ("reassigning", "reassigning", "moving:0=Reassigning"),
     ] {
         let path = format!("/partitions?{filter}=true");
-        let page: PartitionStatusList = rest.get(&path).await?.body()?;
+        let page: PartitionList = rest.get(&path).await?.body()?;
         let listed = page.partitions.iter().map(|it| {
-            let (topic, number) = (&it.row.topic_name, it.row.partition.partition_id);
+            let (topic, number) = (&it.topic_name, it.partition.partition_id);
             format!("{topic}:{number}={}", it.state)
         });
         assert_eq!(listed.collect::<Vec<_>>().join(" "), expected);

@@ -12,7 +12,7 @@ use std::process::ExitStatus;
 
 use anyhow::Context as _;
 use dmq_api::rest::plans::{BrokerLoad, LoadResponse, ThrottlesResponse};
-use dmq_api::rest::summary::{PartitionList, TopicPartition};
+use dmq_api::rest::summary::{PartitionList, PartitionStatus};
 use dmq_harness::local::{Process, Rest, wait_until};
 use dmq_harness::terminal::Shell;
 use rustix::process::Signal;
@@ -25,7 +25,7 @@ async fn start(shell: &Shell, log: &str, arguments: &str) -> anyhow::Result<Proc
     start_until(shell, log, &format!("dmqctl {arguments}"), " moves done, ").await
 }
 
-async fn moving(rest: &Rest) -> anyhow::Result<Vec<TopicPartition>> {
+async fn moving(rest: &Rest) -> anyhow::Result<Vec<PartitionStatus>> {
     let list: PartitionList = rest.get("/reassignments").await?.success()?.body()?;
     Ok(list.partitions)
 }
@@ -80,7 +80,7 @@ async fn complete(rest: &Rest, topic: &str) -> anyhow::Result<()> {
 }
 
 /// Reports the new replicas as in sync, as the leader would. Returns whether that was accepted.
-async fn report_in_sync(rest: &Rest, row: &TopicPartition) -> anyhow::Result<bool> {
+async fn report_in_sync(rest: &Rest, row: &PartitionStatus) -> anyhow::Result<bool> {
     let partition = &row.partition;
     let leader = partition.leader_id.context("no leader")?;
     let broker = rest.get(&format!("/brokers/{leader}")).await?;

@@ -26,7 +26,7 @@ async fn users_are_created_changed_and_deleted_without_showing_a_password() -> a
     let printed = shell.exits(
         0,
         "echo hunter2 | dmqctl users set ann
-         dmqctl users set bob --password-file secret --mechanism sha512 --iterations 8192 -o json
+         dmqctl users set bob --password-file secret --mechanism scram-sha-512 --iterations 8192 -o json
          dmqctl users set bob --password-file - <secret
          dmqctl users set cy --dry-run <secret
          dmqctl users list -o json",
@@ -46,7 +46,7 @@ async fn users_are_created_changed_and_deleted_without_showing_a_password() -> a
         &[
             (
                 0,
-                "users set ann --mechanism sha256 <secret",
+                "users set ann --mechanism scram-sha-256 <secret",
                 "previous password for SCRAM-SHA-512",
             ),
             (1, "users set ann </dev/null", "empty"),

@@ -376,7 +376,7 @@ impl Scenario {
     /// Writes the load generator's account with a BOM and CRLF line endings, as a Windows editor
     /// would.
     fn write_users(&self, role: &str) -> anyhow::Result<()> {
-        let hash = dmq_api::accounts::hash(TOKEN);
+        let hash = dmq_files::accounts::hash(TOKEN);
         let file =
             format!("\u{feff}accounts:\r\n- {{name: load, role: {role}, tokens: ['{hash}']}}\r\n");
         self.write_secret("users", &[("accounts.yaml", &file), ("token", TOKEN)])

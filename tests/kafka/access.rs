@@ -5,8 +5,8 @@
 //! plaintext one, as the super user `ANONYMOUS`.
 
 use anyhow::ensure;
-use dmq_api::accounts::hash;
 use dmq_api::rest::kafka::KafkaAclList;
+use dmq_files::accounts::hash;
 use dmq_harness::kafka::{Broker, Connection, Distribution};
 use dmq_harness::local::{Node, free_port};
 use kafka_protocol::messages::DescribeAclsRequest;

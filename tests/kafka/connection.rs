@@ -90,14 +90,14 @@ async fn start_brokers(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.start_brokers().await
 }
 
-/// It uses SASL, and the flags of 0.4.0, so that both are covered too.
+/// It uses SASL, so that this is covered too.
 async fn reject_stale_addresses(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.step("each address reaches the other broker");
     let keys = "listener=STALE security-protocol=SASL_PLAINTEXT sasl-mechanism=PLAIN sasl-user=dmq \
                 sasl-password-file=@password";
-    restart(cluster, "kafka.sizes", keys).await?;
+    restart(cluster, "kafka.brokers", keys).await?;
     expect_sizes(cluster, [Some("reaches another broker"); 2]).await?;
-    cluster.quorum.node(1)?.unset("kafka.sizes.listener");
+    cluster.quorum.node(1)?.unset("kafka.brokers.listener");
     Ok(())
 }
 

@@ -80,8 +80,8 @@ async fn no_move_fills_a_disk() -> anyhow::Result<()> {
         return run_isolated("--mount", "full_disks::no_move_fills_a_disk");
     }
     let options = QuorumOptions::default()
-        .with("kafka.sizes.listener", "PLAINTEXT")
-        .with("kafka.sizes.interval-ms", "1000");
+        .with("kafka.brokers.listener", "PLAINTEXT")
+        .with("kafka.brokers.interval-ms", "1000");
     let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         let [single, empty, crowded] = start(cluster).await?;

@@ -25,7 +25,7 @@ const TOPICS: [(&str, &str); 4] = [
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn power_cut_loses_no_record_that_a_replica_still_has() -> anyhow::Result<()> {
     let options = QuorumOptions::of(3).with_kafka();
-    let options = options.with("kafka.sizes.listener", "PLAINTEXT");
+    let options = options.with("kafka.brokers.listener", "PLAINTEXT");
     let cluster = Cluster::new(Quorum::start(&options).await?)?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;

@@ -33,7 +33,7 @@ const ANY_DISK: &str = "--max-disk-percent 100";
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn sized_moves_even_out_disks_keep_their_throttle_and_lose_no_record() -> anyhow::Result<()> {
-    let options = QuorumOptions::default().with("kafka.sizes.listener", "PLAINTEXT");
+    let options = QuorumOptions::default().with("kafka.brokers.listener", "PLAINTEXT");
     let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         start_skewed(cluster).await?;

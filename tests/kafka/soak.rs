@@ -157,7 +157,7 @@ async fn start_quorum(is_previous_release: bool) -> anyhow::Result<Quorum> {
     let options = options
         .with("kafka.kept-records", faults::KEPT_RECORDS.to_string())
         .with("kafka.super-users", "User:ANONYMOUS")
-        .with("kafka.sizes.listener", "PLAINTEXT");
+        .with("kafka.brokers.listener", "PLAINTEXT");
     let mut quorum = Quorum::prepare(&options.with_kafka().with_links()).await?;
     if is_previous_release {
         let server = std::env::var_os(PREVIOUS_RELEASE).map(PathBuf::from);

@@ -16,7 +16,7 @@ const RATE: u64 = 10_000;
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn low_throttle_spares_existing_replicas_and_survives_kafkas_tool() -> anyhow::Result<()> {
-    let options = QuorumOptions::of(1).with("kafka.sizes.listener", "PLAINTEXT");
+    let options = QuorumOptions::of(1).with("kafka.brokers.listener", "PLAINTEXT");
     let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;

@@ -2,8 +2,8 @@
 //! reload.
 
 use anyhow::ensure;
-use dmq_api::accounts::hash;
 use dmq_crd::TlsPort;
+use dmq_files::accounts::hash;
 use dmq_harness::local::{Node, Quorum, QuorumOptions, free_port, wait_until};
 use dmq_harness::terminal::Shell;
 use dmq_operator::certificates::usable_bundle;

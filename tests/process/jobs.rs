@@ -217,7 +217,7 @@ async fn job_beyond_the_state_budget_is_rejected_and_changes_nothing() -> anyhow
 async fn new_controller_awaits_the_reports_before_it_starts_a_copy() -> anyhow::Result<()> {
     let options = options(1)
         .with_kafka()
-        .with("kafka.sizes.listener", "PLAINTEXT");
+        .with("kafka.brokers.listener", "PLAINTEXT");
     let mut quorum = Quorum::start(&options).await?;
     let (rest, port) = (controller(&mut quorum).await?, quorum.kafka_port(1)?);
     let mut brokers = [

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::ensure;
-use dmq_api::accounts::hash;
+use dmq_files::accounts::hash;
 use dmq_harness::kafka::{Connection, FakeBroker};
 use dmq_harness::local::{Node, Quorum, QuorumOptions, wait_until};
 use dmq_harness::terminal::Shell;

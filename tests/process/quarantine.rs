@@ -120,7 +120,7 @@ async fn automatic_quarantine_survives_a_failover_and_ends_when_turned_off() -> 
 #[ignore = "needs the server binary: cargo xtask test process"]
 async fn report_mode_names_a_broker_with_stuck_links_and_changes_nothing() -> anyhow::Result<()> {
     let options = QuorumOptions::of(1).with(MODE, "report");
-    let options = options.with("kafka.sizes.listener", "PLAINTEXT");
+    let options = options.with("kafka.brokers.listener", "PLAINTEXT");
     let mut cluster = Cluster::start(options, [90, 90, 40]).await?;
     let metric =
         r#"dmq_kafka_broker_sick{broker="2",evidence="stuck_links",obstacle="report_only"}"#;

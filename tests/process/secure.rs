@@ -188,7 +188,7 @@ const TOKEN: &str = "t0p-secret";
 async fn enable_rest_tls(quorum: &mut Quorum) -> anyhow::Result<Vec<u16>> {
     let dir = quorum.dir();
     make_certificates(&dir, REST_CERTIFICATES)?;
-    let hash = dmq_api::accounts::hash(TOKEN);
+    let hash = dmq_files::accounts::hash(TOKEN);
     let accounts = format!(
         "accounts: [{{name: shop, role: writer, certificates: [shop.example]}}, {{name: root, role: admin, tokens: ['{hash}']}}]"
     );

@@ -1,8 +1,7 @@
 //! Jobs, the progress of moves, unfinished work, and the preview of a rebalance.
 
 use dmq_api::rest::jobs::JobList;
-use dmq_api::rest::planning::Plan;
-use dmq_api::rest::plans::PlanResponse;
+use dmq_api::rest::plans::Plan;
 use dmq_api::rest::progress::Progress;
 use dmq_harness::browser::Browser;
 use dmq_harness::local::{Quorum, QuorumOptions, Rest};
@@ -129,6 +128,7 @@ async fn assert_shows_bytes(browser: &Browser) -> anyhow::Result<()> {
         json!({
             "topicName": topic, "partitionId": 0, "ageMs": 200_000, "waiting": "a reason",
             "addingReplicas": [104], "removingReplicas": [101], "downBrokers": [],
+            "targetReplicas": [104], "waitingFor": [],
             "bytes": 4_000, "copiedBytes": 1_000, "bytesPerSecond": 50, "remainingMs": remaining_ms,
         })
     };
@@ -136,7 +136,7 @@ async fn assert_shows_bytes(browser: &Browser) -> anyhow::Result<()> {
         "movingPartitions": 1_001, "throttles": [], "throttledTopics": 0,
         "bytes": 8_000, "copiedBytes": 2_000, "bytesPerSecond": 100, "remainingMs": 3_720_000,
         "moves": [copying("audit", Some(60_000)), copying("unlisted", None)],
-        "cordonedBrokers": [],
+        "cordonedBrokers": [], "waitingFor": [],
     });
     respond::<Progress>(browser, PROGRESS, progress).await?;
     let facts = [
@@ -174,13 +174,6 @@ async fn assert_previews_a_rebalance(browser: &Browser, rest: &Rest) -> anyhow::
         rest.get("/reassignments").await?.json["partitions"],
         json!([])
     );
-
-    // During an upgrade, the controller may be older than the node that serves the page.
-    let mut released = plan.clone();
-    released["warnings"] = json!(["from 0.2.0"]);
-    respond::<PlanResponse>(browser, path, released).await?;
-    follow(browser, "button", "Plan again").await?;
-    wait_for_text(browser, "#preview", "From 0.2.0").await?;
 
     plan["bytes"] = json!(77_000_000);
     plan["checks"] = json!([MARKUP]);

@@ -2,7 +2,6 @@
 
 mod jobs;
 mod rolling;
-mod rust_api;
 
 use std::path::PathBuf;
 

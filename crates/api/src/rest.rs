@@ -15,7 +15,6 @@ pub mod jobs;
 pub mod kafka;
 pub mod log_ends;
 pub mod membership;
-pub mod planning;
 pub mod plans;
 pub mod progress;
 pub mod quarantine;

@@ -184,8 +184,7 @@ pub struct DmqMetadataClusterSpec {
     pub compat: Option<Compat>,
     /// Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the
     /// defaults. The brokers' settings are published in the ConfigMap and the Secret
-    /// `<name>-kafka`. Requires feature level 6. Adding this field triggers a
-    /// rolling restart, and it cannot be removed.
+    /// `<name>-kafka`. Adding this field triggers a rolling restart, and it cannot be removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kafka: Option<Kafka>,
 }
@@ -221,7 +220,7 @@ fn rules(schema: &mut Schema) {
         schema,
         "version",
         "!has(self.version) || self.version.matches('^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)(-[0-9A-Za-z-]+([.][0-9A-Za-z-]+)*)?$')",
-        Violation::Must("be major.minor.patch without a leading v, such as 0.1.0"),
+        Violation::Must("be major.minor.patch without a leading v, such as 0.7.0"),
     );
     rule(
         schema,

@@ -95,7 +95,7 @@ pub mod annotation {
     /// Set by users, to the same value, on the custom resource and on its brokers' StatefulSet. The
     /// status then describes both for tools that follow kstatus.
     pub const BROKER_REVISION: &str = "dmq.io/broker-revision";
-    /// What release 0.5.0 recorded on [`super::broker_tls`] in place of [`EARLIER_VERSIONS`].
+    /// What earlier operators recorded on [`super::broker_tls`] in place of [`EARLIER_VERSIONS`].
     pub const PREVIOUS_EXPIRY: &str = "dmq.io/previous-certificate-expiry";
     /// Set by users on the custom resource to the comma-separated hosts at which clients reach the
     /// brokers. A renewed certificate must still cover those that the current one covers, and

@@ -30,7 +30,7 @@ pub struct PodSettings {
     /// Resource requests and limits for the node container, such as
     /// `{requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}`. Write fractional CPUs as
     /// 500m or as a quoted string ("0.5"). Without a request or limit, the request defaults to
-    /// 100m for CPU and 256Mi for memory, unless the quorum was created before 0.5.0.
+    /// 100m for CPU and 256Mi for memory, unless the quorum was created without them.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(transform = resources)]
     pub resources: Option<ResourceRequirements>,

@@ -62,7 +62,7 @@ reasons! {
         /// Volume expansion failed. Fix the cause given in the message, or request a different
         /// size.
         ResizeFailed,
-        /// Moving from the current version to the requested one is not supported. Follow the
+        /// The running version, or the move to the requested one, is not supported. Follow the
         /// instructions in the message.
         UpgradeRejected,
         /// One pod has been updated and the rest await approval. Run the command in the message, or

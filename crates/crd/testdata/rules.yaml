@@ -81,7 +81,7 @@
             checksum: 2f9d1c0b5a4e3d2c1b0a99887766554433221100ffeeddccbbaa998877665544
             destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}
 - at: spec.version
-  says: "but must be major.minor.patch without a leading v, such as 0.1.0"
+  says: "but must be major.minor.patch without a leading v, such as 0.7.0"
   bad: [{version: v1.2.3}, {version: "1.2"}, {version: latest}, {version: 01.2.3}, {version: 1.2.3+build}, {version: 1.2.3-}]
   good: [{version: 0.1.0}, {version: 10.20.30}, {version: 0.1.2-broken}, {version: 1.0.0-rc.1}]
 - at: spec.clusterDomain

@@ -46,7 +46,7 @@ enum Command {
     /// Generate the files of a secured cluster on hosts, add a host or renew the certificates.
     Provision(provision::Command),
     /// Manage named connection settings.
-    #[command(subcommand, alias = "context")]
+    #[command(subcommand)]
     Contexts(contexts::Command),
     /// Print a shell completion script.
     Completion {
@@ -59,36 +59,35 @@ enum Command {
 #[derive(Subcommand)]
 pub(crate) enum Metadata {
     /// List, describe, create, alter and delete topics.
-    #[command(subcommand, alias = "topic")]
+    #[command(subcommand)]
     Topics(topics::Command),
     /// List partitions, elect leaders, or return a Java broker's replicas to the ISR.
-    #[command(subcommand, alias = "partition")]
+    #[command(subcommand)]
     Partitions(partitions::Command),
     /// List, describe, cordon, demote, drain, quarantine and unregister brokers.
-    #[command(subcommand, alias = "broker")]
+    #[command(subcommand)]
     Brokers(brokers::Command),
     /// Even out replicas, disk usage and leaders across the brokers. Run it again to resume.
     Rebalance(rebalance::Rebalance),
     /// List, wait for and cancel the moves of partitions, or execute a plan file.
-    #[command(subcommand, alias = "reassignment")]
+    #[command(subcommand)]
     Reassignments(reassignments::Command),
     /// List, pause, resume, cancel and throttle the jobs that move replicas.
-    #[command(subcommand, alias = "job")]
+    #[command(subcommand)]
     Jobs(jobs::Command),
     /// Show what was changed, when and by whom, including what the controller did by itself.
-    #[command(alias = "event")]
     Events(Box<events::Command>),
     /// Show and change the configs of topics, brokers, users and groups.
-    #[command(subcommand, alias = "config")]
+    #[command(subcommand)]
     Configs(configs::Command),
     /// List, set and remove the quotas of Kafka clients.
-    #[command(subcommand, alias = "quota")]
+    #[command(subcommand)]
     Quotas(quotas::Command),
     /// List, add and remove Kafka ACLs.
-    #[command(subcommand, alias = "acl")]
+    #[command(subcommand)]
     Acls(Box<acls::Command>),
     /// List, create, change and delete Kafka's SCRAM users. Requires the admin role.
-    #[command(subcommand, alias = "user")]
+    #[command(subcommand)]
     Users(users::Command),
 }
 

@@ -1,6 +1,6 @@
 //! Checks: effects of a command that are allowed, but probably unintended.
 //!
-//! Scripts written for earlier releases must keep working, so a check only warns unless the command
+//! A script cannot respond to a prompt, so a check only warns unless the command
 //! runs on a terminal or has `--strict`.
 
 use std::io::{self, IsTerminal as _, Write as _};

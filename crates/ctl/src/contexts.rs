@@ -11,9 +11,9 @@ use std::{env, fs};
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Subcommand;
 use dmq_api::client::TlsFlags;
-use dmq_api::files::path::resolve;
-use dmq_api::files::tokens::TokenFile;
-use dmq_api::files::{text, yaml};
+use dmq_files::path::resolve;
+use dmq_files::tokens::TokenFile;
+use dmq_files::{text, yaml};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::connect::{Access, normalize_url};

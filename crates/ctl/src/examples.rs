@@ -174,7 +174,7 @@ quorum remove 4
 # Show the current feature level and the supported range
 features get
 # Raise the feature level once every node is upgraded
-features set --level 9
+features set --level 11
 # Check whether all brokers support a flag
 features set --on zstd-batches --dry-run
 # Show the addresses that Kafka brokers must reach

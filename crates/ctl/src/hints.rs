@@ -116,8 +116,7 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
         }
         "TOO_MANY_REQUESTS" => {
             "A client has sent too many writes with an Idempotency-Key. Slow it down and retry \
-             later, or use an admin token, which has reserved capacity from feature level 6 \
-             onwards."
+             later, or use an admin token, which has reserved capacity."
         }
         "THROTTLING_QUOTA_EXCEEDED" => {
             "Retry later, or ask an administrator to raise the account's controller_mutation_rate."

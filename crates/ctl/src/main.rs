@@ -13,7 +13,6 @@ mod contexts;
 mod escape;
 mod examples;
 mod hints;
-mod legacy;
 mod moves;
 mod options;
 mod output;

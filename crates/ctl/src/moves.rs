@@ -11,7 +11,7 @@ mod watch;
 
 use anyhow::{Context as _, bail};
 use dmq_api::rest::jobs::JobRequest;
-use dmq_api::rest::planning::{Plan, PlanSpec};
+use dmq_api::rest::plans::{Plan, PlanSpec};
 use uuid::Uuid;
 
 pub(crate) use self::flags::{Flags, PlanFlags, Topics};
@@ -46,7 +46,6 @@ impl<'a> Submission<'a> {
     /// Fails unless the goal is possible and its checks are accepted. A command calls this before
     /// it makes a change of its own.
     pub(crate) async fn confirm_ahead(&mut self) -> anyhow::Result<()> {
-        jobs::list(self.connection).await?;
         let plan = self.preview().await?;
         if self.flags.plan.dry_run {
             return Ok(());
@@ -89,7 +88,7 @@ impl<'a> Submission<'a> {
     }
 
     async fn preview(&self) -> anyhow::Result<Plan> {
-        let planned = Box::pin(self.connection.client.plan_moves(&self.spec)).await;
+        let planned = Box::pin(self.connection.client.plan(&self.spec)).await;
         let mut plan = planned.context("failed to plan the moves")?.body;
         if let Some(path) = &self.flags.plan.save_rollback
             && path.exists()
@@ -118,8 +117,11 @@ impl<'a> Submission<'a> {
     fn into_request(self, plan: &Plan) -> JobRequest {
         let (flags, mut request) = (self.flags, JobRequest::default());
         request.plan = self.spec;
-        let steps = plan.moves.iter().map(|it| it.step.clone());
-        request.moves = request.plan.assignments.is_none().then(|| steps.collect());
+        request.moves = request
+            .plan
+            .assignments
+            .is_none()
+            .then(|| plan.moves.clone());
         request.submission_id = Some(Uuid::new_v4());
         (request.wave_size, request.per_broker) = (Some(flags.wave_size), Some(flags.per_broker));
         let is_enforced = flags.plan.checks.is_enforced();
@@ -130,7 +132,7 @@ impl<'a> Submission<'a> {
 
 #[cfg(test)]
 mod tests {
-    use dmq_api::rest::plans::PlannedMove;
+    use dmq_api::rest::plans::Move;
     use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
     use proptest::test_runner::{Config, RngSeed};
     use serde_json::{Value, json};
@@ -145,14 +147,13 @@ mod tests {
     }
 
     /// Returns a move of a partition of the topic `t<topic>`, whose ID is `topic`.
-    pub(super) fn step(topic: u8, partition_id: u32, from: &[u32], to: &[u32]) -> PlannedMove {
-        PlannedMove {
-            topic_name: format!("t{topic}"),
-            topic_id: Uuid::from_u128(topic.into()),
-            partition_id,
-            from: from.to_vec(),
-            to: to.to_vec(),
-        }
+    pub(super) fn step(topic: u8, partition_id: u32, from: &[u32], to: &[u32]) -> Move {
+        let mut step = Move::default();
+        step.topic_name = format!("t{topic}");
+        step.topic_id = Uuid::from_u128(topic.into());
+        step.partition_id = partition_id;
+        (step.from, step.to) = (from.to_vec(), to.to_vec());
+        step
     }
 
     /// Returns a healthy partition on brokers 1 and 2, with some JSON fields replaced.
@@ -178,7 +179,7 @@ mod tests {
         let partitions: Vec<_> = partitions.collect();
         let topic = json!({
             "topicName": "t1", "topicId": Uuid::from_u128(1), "numPartitions": partitions.len(),
-            "replicationFactor": 2, "createdAt": 0, "configs": {}, "partitions": partitions,
+            "replicationFactor": 2, "createdAt": 0, "minInsyncReplicas": 1, "configs": {}, "partitions": partitions,
         });
         serde_json::from_value(topic).unwrap()
     }

@@ -11,7 +11,6 @@ use crate::output::{Format, or_dash, period, print_stderr};
 
 /// Longer than the 3 seconds for which the controller waits for a slow broker.
 const TIMEOUT: Duration = Duration::from_secs(5);
-const TOO_OLD: &str = "the node is older than this client; upgrade it";
 
 /// The sizes that a node has reported, by broker ID or topic name.
 pub(crate) struct Sizes<K, V> {
@@ -133,15 +132,8 @@ async fn observe<T>(
 ) -> Result<T, String> {
     let response = tokio::time::timeout(TIMEOUT, request).await;
     let response = response.map_err(|_| format!("no node reported them within {TIMEOUT:?}"))?;
-    response.map(|it| it.body).map_err(reason)
-}
-
-/// Explains why a request for sizes failed.
-fn reason(error: ClientError) -> String {
-    match error.problem() {
-        Some(problem) if problem.code == "NOT_FOUND" => TOO_OLD.to_owned(),
-        _ => format!("{:#}", anyhow::Error::new(error)),
-    }
+    let response = response.map_err(|error| format!("{:#}", anyhow::Error::new(error)))?;
+    Ok(response.body)
 }
 
 #[cfg(test)]
@@ -160,11 +152,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn older_node_is_the_reason_for_unknown_sizes() {
+    async fn failed_request_is_the_reason_for_unknown_sizes() {
         let error = ClientError::Refused(Box::new(Problem::new(Code::NotFound, "no such path")));
         let reason = fetch::<()>(Format::Table, std::future::ready(Err(error))).await;
         let size = OfBrokers::unknown(reason.unwrap_err()).of(4);
         assert_eq!((size.id, size.bytes), (4, None));
-        assert!(size.error.unwrap().contains("older than this client"));
+        assert!(size.error.unwrap().contains("no such path"));
     }
 }

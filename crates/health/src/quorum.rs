@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use dmq_api::peer::MemberDetails;
 use dmq_api::rest::broker_health::{BrokerProblem, FindingKind};
 use dmq_api::rest::health::{MemberHealth, QuorumHealth, QuorumStatus};
 use dmq_metadata::{MemberId, NodeId};
@@ -19,7 +18,7 @@ pub struct MemberObservation<'a> {
     pub state: MemberState,
     pub url: Option<&'a str>,
     /// What it has recently reported about itself.
-    pub details: Option<&'a MemberDetails>,
+    pub details: Option<MemberDetails<'a>>,
     /// What it has recently reported about a database that works, but should be changed.
     pub database_warnings: &'a [String],
     /// The fingerprint of its key for delegation tokens, if it has recently reported one.
@@ -28,7 +27,17 @@ pub struct MemberObservation<'a> {
     pub open_ports: &'a [OpenPort],
 }
 
-/// The verdict on the quorum. Its released type has only the messages of the findings.
+/// The release, certificates and disk of a member.
+#[derive(Clone, Copy, Debug)]
+pub struct MemberDetails<'a> {
+    pub version: &'a str,
+    /// When the first of its TLS certificates expires, in Unix milliseconds.
+    pub certificate_expires_at: Option<i64>,
+    /// Usage of the file system that holds its log.
+    pub disk_percent_used: Option<u64>,
+}
+
+/// The verdict on the quorum, which has only the messages, along with the typed findings.
 #[derive(Clone, Debug)]
 pub struct QuorumAssessment {
     pub verdict: QuorumHealth,
@@ -46,27 +55,6 @@ pub enum MissingVerdict<'a> {
 }
 
 impl QuorumAssessment {
-    /// Returns what the controller has reported to another member.
-    pub fn reported(
-        verdict: QuorumHealth,
-        mut findings: Vec<BrokerProblem>,
-        warnings: Vec<BrokerProblem>,
-    ) -> Self {
-        // An older release reports only messages, which have their advice after a semicolon.
-        if findings.is_empty() {
-            let parse = |message: &String| match message.split_once("; ") {
-                Some((summary, advice)) => finding(summary).with_advice(advice),
-                None => finding(message),
-            };
-            findings = verdict.problems.iter().map(parse).collect();
-        }
-        Self {
-            verdict,
-            findings,
-            warnings,
-        }
-    }
-
     /// Returns the problems that the quorum adds to the verdict on the cluster.
     pub(crate) fn cluster_problems(&self, status: &Status) -> Vec<BrokerProblem> {
         if status.configuration.0.0 == 0 {
@@ -156,7 +144,7 @@ fn describe(
         state: state_name(member.state).to_owned(),
         url: member.url.map(str::to_owned),
         lag: lag(status, member.id),
-        version: member.details.map(|it| it.version.clone()),
+        version: member.details.map(|details| details.version.to_owned()),
         certificate_expires_at: member.details.and_then(|it| it.certificate_expires_at),
     };
     let verdict = QuorumHealth {

@@ -103,7 +103,7 @@ fn quorum_size(text: &str) -> Result<u32, String> {
 /// Parses a path and expands `~`, which shells leave alone in `--flag=~/path`.
 fn path() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(|path| match path.to_str() {
-        Some(text) => dmq_api::files::path::expand(text),
+        Some(text) => dmq_files::path::expand(text),
         None => Ok(path),
     })
 }
@@ -138,10 +138,16 @@ impl Args for KeyFlags {
                 Kind::Nodes => "LIST",
                 _ => "TEXT",
             };
-            command.arg(
+            // The configuration rejects a former name, with an error that names the current one.
+            let former = key.former().map(|former| {
+                Arg::new(former.path)
+                    .long(former.path)
+                    .allow_hyphen_values(true)
+                    .hide(true)
+            });
+            command.args(former).arg(
                 Arg::new(key.path)
                     .long(key.path)
-                    .aliases(key.former().map(|it| it.path))
                     .value_name(value_name)
                     .help(help)
                     .allow_hyphen_values(true)
@@ -157,14 +163,16 @@ impl Args for KeyFlags {
 
 impl clap::FromArgMatches for KeyFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let pair = |key: &Setting| {
+        let pair = |key: Setting| {
             let text = matches.get_one::<String>(key.path)?;
             // An invalid duration is left to the configuration, whose error states the range.
             let number = key.unit_ms().and_then(|unit| duration_in(text, unit).ok());
             let value = number.map_or_else(|| text.clone(), |number| number.to_string());
             Some((key.path.to_owned(), value))
         };
-        Ok(Self(SETTINGS.iter().filter_map(pair).collect()))
+        let former = SETTINGS.iter().filter_map(Setting::former);
+        let keys = SETTINGS.iter().copied().chain(former);
+        Ok(Self(keys.filter_map(pair).collect()))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -438,5 +446,24 @@ mod tests {
         // The configuration keys have a page of their own.
         let is_key = |name: &str| SETTINGS.iter().any(|key| key.path == name);
         dmq_golden::check_commands(&Cli::command(), |name| !is_key(name));
+    }
+
+    #[test]
+    fn flag_with_a_former_name_is_rejected_with_the_current_one() {
+        use dmq_runtime::config::{Sources, load};
+        let cli = Cli::parse_from(["dmq-metadata", "serve", "--kafka.sizes.listener=A"]);
+        let CliCommand::Serve(args) = cli.command else {
+            panic!("expected `serve`");
+        };
+        let sources = Sources {
+            flags: args.keys.0,
+            ..Sources::default()
+        };
+        let error = load(&sources).unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "`kafka.sizes.listener` (flag --kafka.sizes.listener) was renamed; use \
+             `kafka.brokers.listener`"
+        );
     }
 }

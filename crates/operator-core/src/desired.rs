@@ -61,6 +61,7 @@ pub use self::create_once::{
     restore_conflict, restore_record,
 };
 pub use self::digest::{APPLIED, MarkedStatefulSet};
+pub(crate) use self::effective::version_of_image;
 pub use self::effective::{cluster_domain, cluster_id, image, rest_url, version};
 pub use self::manifest::{OwnedResource, digest};
 pub use self::meta::{Defaults, Desired, FIRST_INCARNATION, Size};

@@ -16,3 +16,4 @@ pub mod quiescence;
 pub mod report;
 pub mod schedule;
 pub mod settings;
+mod version;

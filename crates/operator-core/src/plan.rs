@@ -5,7 +5,7 @@
 //! between two actions, the next reconcile resumes from the state it observes.
 //!
 //! The steps run in this order: deletion, `suspend`, the controller label, [`endpoints`], the
-//! running operation, [`secrets`], invalid specs and name conflicts ([`blocking_problems`]),
+//! running operation, [`secrets`], problems that block every change ([`blocking_problems`]),
 //! [`hibernate`], identity (with [`restore`]), owned resources, [`addresses`], [`recover`],
 //! [`lost_data`], [`bootstrap`], [`no_leader`], [`drain`], [`replace`] (with [`unusable_data`]),
 //! [`rolling_update`] (with [`restart_checks`], [`order`] and [`leadership_transfer`]), [`scale`],
@@ -67,10 +67,9 @@ use self::operation::RunningOperation;
 pub(crate) use self::recover::REBUILD_REASON;
 pub use self::replace::replace_command;
 pub use self::rotation::{Rotation, reissue_time, renewal_time, rotation};
-pub use self::security_mode::{certificates, pod_without_tls, protection};
+pub use self::security_mode::{certificates, protection};
 pub use self::spread::{ColocatedVoters, Move, Remedy, colocated, pod_to_replace};
 pub use self::types::{Action, MemberChange, Plan, Report, Requeue, SecretChange, Stage};
-pub use self::upgrade::release;
 use self::view::View;
 pub use self::volume_sizes::is_to_grow;
 pub(crate) use self::voters::voter_count;
@@ -148,10 +147,14 @@ fn next_steps(observed: &Observed) -> Plan {
     plan.finish(stage, requeue)
 }
 
-/// Reports an invalid spec or a name conflict. Either one blocks all changes except to the
-/// controller label, the endpoints and the Secrets.
+/// Reports an unsupported release, an invalid spec or a name conflict. Each blocks all changes
+/// except to the controller label, the endpoints and the Secrets.
 fn blocking_problems(view: &View<'_>, plan: &mut PlanBuilder) -> Option<Stage> {
     let observed = view.observed;
+    if let Some(problem) = upgrade::unsupported(view) {
+        plan.stall(problem.reason, problem.message);
+        return Some(Stage::Blocked);
+    }
     if !observed.invalid.is_empty() {
         plan.stall(Reason::InvalidSpec, observed.invalid.join("; "));
         return Some(Stage::Invalid);

@@ -11,10 +11,11 @@ use std::ops::Range;
 
 use dmq_api::certificates::{self as diagnosis, PairError};
 use dmq_api::crypto;
-use dmq_api::rest::security::{clean_pem, fingerprint};
+use dmq_api::rest::security::fingerprint;
 use dmq_ca::since_epoch;
 use dmq_crd::TlsPort;
 use dmq_crd::names::key;
+use dmq_files::pem::clean_pem;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use rustls::RootCertStore;

@@ -140,7 +140,7 @@ fn settings() -> Settings {
         postgres_image: "postgres:15".to_owned(),
         operator_image: "registry.example/dmq-operator:0.1.0".to_owned(),
         cluster_domain: "cluster.local".to_owned(),
-        version: "0.1.0".to_owned(),
+        version: "0.7.0".to_owned(),
         operator_namespace: "dmq-system".to_owned(),
         egress: Egress::default(),
     }

@@ -195,8 +195,8 @@ impl MemberClient {
             let path = format!("/partitions?limit=1000{after}");
             let page: PartitionList = client.read(&path).await?.body;
             let rows = page.partitions.into_iter();
-            let moved =
-                rows.filter(|it| it.partition.leader_id != it.partition.replicas.first().copied());
+            let moved = rows
+                .filter(|row| row.partition.leader_id != row.partition.replicas.first().copied());
             let items = moved.map(|it| ElectionItem {
                 topic_name: it.topic_name,
                 partition_id: it.partition.partition_id,

@@ -9,9 +9,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-pub use dmq_api::accounts::{Account, Role, hash};
-use dmq_api::files::tokens::{self, TokenFile};
 use dmq_api::rest::header::{FORWARDED_BY, FORWARDED_FOR};
+pub use dmq_files::accounts::{Account, Role, hash};
+use dmq_files::tokens::{self, TokenFile};
 use dmq_metadata::Principal;
 use dmq_runtime::accounts::{Accounts, RateLimit, TokenAttempt};
 use http::header::AUTHORIZATION;

@@ -3,6 +3,7 @@
 pub(crate) mod body;
 mod decode_error;
 pub(crate) mod json;
+mod read;
 mod shape;
 mod value;
 
@@ -13,13 +14,14 @@ use axum::extract::{FromRequest, FromRequestParts, Query, RawPathParams, Request
 use bytes::Bytes;
 use dmq_api::rest::{header, query};
 use dmq_api::status::Code;
-use dmq_metadata::{Fingerprint, Idempotency, IdempotencyKey, LogIndex};
-use dmq_replica::{Ack, ReadRequest};
+use dmq_metadata::{Fingerprint, Idempotency, IdempotencyKey};
+use dmq_replica::Ack;
 use dmq_runtime::handle::CommandRequest;
 use http::header::{CONTENT_TYPE, IF_MATCH};
 use http::request::Parts;
 use serde::de::DeserializeOwned;
 
+pub(crate) use self::read::{LINEARIZABLE, LOCAL, Read, freshness};
 use self::shape::ShapeLimits;
 use crate::auth::{Caller, admission};
 use crate::error::ApiError;
@@ -124,19 +126,6 @@ impl<Q: WriteParams, B> Write<Q, B> {
             rule,
         ))
     }
-}
-
-/// Builds a read request from its query parameters, applying defaults.
-pub(crate) fn read_request(
-    consistency: Option<query::Consistency>,
-    min_index: Option<u64>,
-    timeout_ms: Option<u64>,
-) -> Result<ReadRequest, ApiError> {
-    Ok(ReadRequest {
-        linearizable: consistency == Some(query::Consistency::Linearizable),
-        min_index: min_index.map(LogIndex),
-        wait: timeout(timeout_ms)?,
-    })
 }
 
 /// Validates `timeoutMs`. If it is absent, the member derives a default from the election timeout.
@@ -356,9 +345,4 @@ fn if_match(parts: &Parts) -> Result<Option<u32>, ApiError> {
         ApiError::of_field(Code::InvalidHeader, "If-Match", text, rule)
     })?;
     Ok(Some(epoch))
-}
-
-/// Builds a read request from the common read parameters.
-pub(crate) fn freshness(query: &query::ReadQuery) -> Result<ReadRequest, ApiError> {
-    read_request(query.consistency, query.min_index, query.timeout_ms)
 }

@@ -9,7 +9,7 @@ use dmq_api::rest::configs::AlterConfigsRequest;
 use dmq_api::rest::features::SetFeaturesRequest;
 use dmq_api::rest::kafka::{AlterAclsRequest, AlterQuotasRequest};
 use dmq_api::rest::membership::{ObserverRequest, VotersRequest};
-use dmq_api::rest::plans::PlanRequest;
+use dmq_api::rest::plans::PlanSpec;
 use dmq_api::rest::quorum::{InitializeRequest, TransferRequest};
 use dmq_api::rest::topics::{
     CreatePartitionsRequest, CreateTopicRequest, ElectLeaderRequest, UpdatePartitionRequest,
@@ -45,7 +45,7 @@ pub const BODIES: [(&str, ReadBody); 22] = [
         "CancelReassignmentsRequest",
         read::<CancelReassignmentsRequest>,
     ),
-    ("PlanRequest", read::<PlanRequest>),
+    ("PlanRequest", read::<PlanSpec>),
     ("AlterConfigsRequest", read::<AlterConfigsRequest>),
     ("AlterAclsRequest", read::<AlterAclsRequest>),
     ("AlterQuotasRequest", read::<AlterQuotasRequest>),

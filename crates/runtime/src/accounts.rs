@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use dmq_api::accounts::{self, Account, FILE_BYTES_MAX};
 use dmq_api::rest::security::fingerprint;
+use dmq_files::accounts::{self, Account, FILE_BYTES_MAX};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
@@ -129,7 +129,7 @@ fn parse(file: &Path, content: &[u8]) -> Result<Loaded, UnusableAccounts> {
 
 #[cfg(test)]
 mod tests {
-    use dmq_api::accounts::hash;
+    use dmq_files::accounts::hash;
 
     use super::*;
 

@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use dmq_api::peer::{HealthRequest, MemberDetails};
 use dmq_api::rest::health::QuorumHealth;
 use dmq_api::rest::quorum::DiskResponse;
 pub use dmq_controller::stalls::{Finding, Obstacle, Symptom};
@@ -30,6 +29,7 @@ use self::lost_members::LostMembers;
 pub use self::report::{BrokerAddress, ControllerReport, SelfReport};
 use crate::config::Config;
 use crate::handle::Handle;
+use crate::peer::proto::{HealthRequest, MemberDetails};
 use crate::peer::{Connection, Links, LocalPeer};
 use crate::status::{PublishedStatus, member_state};
 use crate::tls::NodeTls;
@@ -260,8 +260,11 @@ pub async fn watch_members(
             health
                 .broker_addresses
                 .send_replace(report.broker_addresses);
-            let assessment =
-                QuorumAssessment::reported(report.verdict, report.findings, report.warnings);
+            let assessment = QuorumAssessment {
+                verdict: report.verdict,
+                findings: report.findings,
+                warnings: report.warnings,
+            };
             health.observations().polled = Some(PollResult {
                 controller,
                 assessment,
@@ -358,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn findings_reach_a_follower_from_this_and_older_releases() {
+    fn findings_reach_a_follower_with_their_advice() {
         let mut status = controller(3);
         status.status.peers[1].silent_ticks = 1_000;
         let details = SelfReport::default();
@@ -372,12 +375,8 @@ mod tests {
             sent.findings[0].advice.as_deref(),
             Some("start or replace it")
         );
-        let older = serde_json::to_string(&sent.verdict).unwrap();
-        for json in [sent.to_json().unwrap(), older] {
-            let got: ControllerReport = serde_json::from_str(&json).unwrap();
-            let got = QuorumAssessment::reported(got.verdict, got.findings, got.warnings);
-            assert_eq!(got.findings, sent.findings);
-        }
+        let received: ControllerReport = serde_json::from_str(&sent.to_json().unwrap()).unwrap();
+        assert_eq!(received.findings, sent.findings);
     }
 
     #[test]

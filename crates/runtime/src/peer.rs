@@ -22,6 +22,7 @@ mod lane;
 mod links;
 mod outbound;
 mod outbox;
+pub mod proto;
 pub mod removal;
 mod report;
 mod server;

@@ -7,12 +7,13 @@ use crate::table::{
     KAFKA_BROKERS_KEY_FILE as KEY_FILE, KAFKA_BROKERS_SASL_MECHANISM as MECHANISM,
     KAFKA_BROKERS_SASL_PASSWORD_FILE as PASSWORD_FILE, KAFKA_BROKERS_SASL_USER as USER,
     KAFKA_BROKERS_SECURITY_PROTOCOL as PROTOCOL, KAFKA_BROKERS_VERIFY_HOSTNAME as VERIFY_HOSTNAME,
+    SETTINGS,
 };
 
 /// The start of the settings' paths. All of them may be set in `spec.config`.
 pub const PREFIX: &str = "kafka.brokers.";
 
-/// The prefix up to 0.4.0, which keeps working.
+/// The settings' former prefix. A node rejects it, and the operator converts it.
 pub const FORMER_PREFIX: &str = "kafka.sizes.";
 
 const FORMER_PATHS: [&str; 11] = [
@@ -30,7 +31,7 @@ const FORMER_PATHS: [&str; 11] = [
 ];
 
 impl Setting {
-    /// Returns the setting under the name that it had up to 0.4.0, if that was another.
+    /// Returns the setting under its former name, if it has one.
     pub fn former(&self) -> Option<Self> {
         let name = self.path.strip_prefix(PREFIX)?;
         let mut paths = FORMER_PATHS.into_iter();
@@ -38,9 +39,10 @@ impl Setting {
         Some(Self { path, ..*self })
     }
 
-    /// Iterates over the setting's paths, starting with the current one.
-    pub fn paths(&self) -> impl Iterator<Item = &'static str> + use<> {
-        std::iter::once(self.path).chain(self.former().map(|it| it.path))
+    /// Returns the setting whose former name is `path`.
+    pub fn formerly(path: &str) -> Option<&'static Self> {
+        let had_path = |setting: &&Self| setting.former().is_some_and(|former| former.path == path);
+        SETTINGS.iter().find(had_path)
     }
 }
 

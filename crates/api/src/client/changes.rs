@@ -18,10 +18,10 @@ pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ChangePosition {
-    /// The cluster ID. `None` if only nodes running older releases have responded.
-    pub cluster_id: Option<String>,
-    /// The incarnation of the log. `None` in the same case as `cluster_id`.
-    pub incarnation: Option<String>,
+    /// The cluster ID.
+    pub cluster_id: String,
+    /// The incarnation of the log.
+    pub incarnation: String,
     /// The mirror contains all changes up to this index.
     pub index: u64,
 }
@@ -49,18 +49,16 @@ impl ChangePosition {
     /// Advances past `event`. Fails if the event is from a different log history or carries an
     /// error.
     fn advance(&mut self, event: &ChangeEvent) -> Result<(), Box<Problem>> {
-        if let (Some(ours), Some(theirs)) = (&self.cluster_id, &event.cluster_id)
-            && ours != theirs
-        {
+        let (ours, theirs) = (&self.cluster_id, &event.cluster_id);
+        if ours != theirs {
             let detail = format!(
                 "cannot follow changes: the node belongs to cluster {theirs}, but the mirror \
                  belongs to cluster {ours}; check the node's address"
             );
             return Err(Box::new(Problem::new(Code::InconsistentClusterId, detail)));
         }
-        if let (Some(ours), Some(theirs)) = (&self.incarnation, &event.incarnation)
-            && ours != theirs
-        {
+        let (ours, theirs) = (&self.incarnation, &event.incarnation);
+        if ours != theirs {
             let detail = format!(
                 "cannot follow changes: the node has incarnation {theirs}, but the mirror has \
                  incarnation {ours}; read a new snapshot"
@@ -70,11 +68,6 @@ impl ChangePosition {
         if let Some(problem) = &event.error {
             return Err(Box::new(problem.clone()));
         }
-        self.cluster_id = self.cluster_id.take().or_else(|| event.cluster_id.clone());
-        self.incarnation = self
-            .incarnation
-            .take()
-            .or_else(|| event.incarnation.clone());
         self.index = event.index;
         Ok(())
     }
@@ -122,23 +115,5 @@ impl ChangeStream {
                 Err(error) => return Err(ClientError::Transport(error)),
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn position_keeps_cluster_id_and_incarnation_if_an_event_omits_them() {
-        let event = |text: &str| serde_json::from_str::<ChangeEvent>(text).unwrap();
-        let old = event(r#"{"type":"progress","index":7,"changes":[]}"#);
-        let new = event(
-            r#"{"type":"progress","index":7,"clusterId":"a","incarnation":"1","changes":[]}"#,
-        );
-        let mut position = ChangePosition::of(&old);
-        position.advance(&new).unwrap();
-        position.advance(&old).unwrap();
-        assert_eq!(position, ChangePosition::of(&new));
     }
 }

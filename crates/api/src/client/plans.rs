@@ -9,8 +9,7 @@ use uuid::Uuid;
 
 use super::{ATTEMPT_TIMEOUT, Answer, Call, Client, ClientError, Raw, Target};
 use crate::rest::jobs::{Job, JobList, JobRequest, JobState, JobUpdate, ReleasedThrottle};
-use crate::rest::planning::{Plan, PlanSpec};
-use crate::rest::plans::{LoadResponse, PlanRequest, PlanResponse, ThrottlesResponse};
+use crate::rest::plans::{LoadResponse, Plan, PlanSpec, ThrottlesResponse};
 
 const PLAN: &str = "/reassignments:plan";
 const JOBS: &str = "/move-jobs";
@@ -47,12 +46,7 @@ impl Client {
 
     /// Plans reassignments on any node, without starting them. Retries stop at the client's
     /// deadline, but a node that is working on the plan gets up to three minutes.
-    pub async fn plan(&self, request: &PlanRequest) -> Result<Answer<PlanResponse>, ClientError> {
-        self.post_plan(PLAN, request, Target::Any).await
-    }
-
-    /// Like [`Self::plan`], with all goals and options, and with sizes and checks in the response.
-    pub async fn plan_moves(&self, spec: &PlanSpec) -> Result<Answer<Plan>, ClientError> {
+    pub async fn plan(&self, spec: &PlanSpec) -> Result<Answer<Plan>, ClientError> {
         self.post_plan(PLAN, spec, Target::Any).await
     }
 

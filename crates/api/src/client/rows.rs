@@ -88,7 +88,8 @@ mod tests {
     use super::*;
 
     const SNAPSHOT: &str = concat!(
-        r#"{"type":"snapshot","changes":[{"kind":"featureLevel","featureLevel":16},"#,
+        r#"{"type":"snapshot","clusterId":"dmq","incarnation":"1","#,
+        r#""changes":[{"kind":"featureLevel","featureLevel":16},"#,
         r#"{"kind":"config","resource":"é]\\","name":"\"changes\":[{,\u00e9","value":null},"#,
         r#"{"kind":"flag","name":"a","on":true}],"index":7}"#,
     );

@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use dmq_files::path::resolve;
+use dmq_files::pem::clean_pem;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
@@ -11,9 +13,7 @@ use rustls::{ClientConfig, RootCertStore};
 use super::{ClientError, tls};
 use crate::certificates::{PairError, check_pair, describe};
 use crate::crypto;
-use crate::files::path::resolve;
 use crate::rest::PREFIX;
-use crate::rest::security::clean_pem;
 
 /// Several times the size of a bundle of all public CAs.
 const FILE_BYTES_MAX: u64 = 4 << 20;

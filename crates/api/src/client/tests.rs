@@ -174,15 +174,9 @@ async fn frozen_node_is_abandoned_before_the_attempt_times_out() {
 
 #[tokio::test]
 async fn lost_plan_is_retried_without_an_idempotency_key() {
-    use crate::rest::plans::{PlanGoal, PlanRequest, PlanResponse};
-    let empty = PlanResponse::default();
+    use crate::rest::plans::{Plan, PlanSpec};
+    let (request, empty) = (PlanSpec::default(), Plan::default());
     let node = ScriptedNode::start(vec![String::new(), response(200, &empty)]).await;
-    let request = PlanRequest {
-        goal: PlanGoal::Rebalance,
-        brokers: None,
-        topics: None,
-        replication_factor: None,
-    };
     let client = Client::new([node.url.clone()]).unwrap();
     assert_eq!(client.plan(&request).await.unwrap().body, empty);
     let seen = node.seen();

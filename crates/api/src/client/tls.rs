@@ -1,12 +1,12 @@
 //! TLS configuration for clients.
 
+use dmq_files::pem::clean_pem;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
 
 use super::ClientError;
 use crate::crypto;
-use crate::rest::security::clean_pem;
 
 /// Builds a TLS config that trusts only the CA certificates in `pem`.
 ///

@@ -13,7 +13,7 @@ const KEEPALIVE_RETRIES: u32 = 2;
 /// The connection is closed if sent data remains unacknowledged for this long.
 #[cfg(target_os = "linux")]
 const TCP_USER_TIMEOUT: Duration = Duration::from_secs(3);
-/// Well below the server's idle timeout, which is 75 s (30 s in older releases).
+/// Well below the server's idle timeout, which is 75 s.
 const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Builds an HTTP client that quickly detects dead peers.

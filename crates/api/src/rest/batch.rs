@@ -45,7 +45,6 @@ pub struct OperationBody {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct TopicItem {
     /// Topic name, or `id:` followed by the topic's UUID.
-    #[serde(alias = "topic")]
     #[schema(example = "orders")]
     pub topic_name: String,
 }
@@ -55,11 +54,9 @@ pub struct TopicItem {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PartitionItem {
     /// Topic name, or `id:` followed by the topic's UUID.
-    #[serde(alias = "topic")]
     #[schema(example = "orders")]
     pub topic_name: String,
     /// Partition number.
-    #[serde(alias = "partition")]
     pub partition_id: u32,
 }
 
@@ -68,7 +65,6 @@ pub struct PartitionItem {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CreatePartitionsItem {
     /// Topic name, or `id:` followed by the topic's UUID.
-    #[serde(alias = "topic")]
     #[schema(example = "orders")]
     pub topic_name: String,
     /// The new total number of partitions.
@@ -83,7 +79,6 @@ pub struct CreatePartitionsItem {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct AlterConfigsItem {
     /// Topic name, or `id:` followed by the topic's UUID.
-    #[serde(alias = "topic")]
     #[schema(example = "orders")]
     pub topic_name: String,
     /// The config changes to apply.
@@ -103,11 +98,9 @@ pub struct ElectionsRequest {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ElectionItem {
     /// Topic name, or `id:` followed by the topic's UUID.
-    #[serde(alias = "topic")]
     #[schema(example = "orders")]
     pub topic_name: String,
     /// Partition number.
-    #[serde(alias = "partition")]
     pub partition_id: u32,
     /// The type of election.
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
@@ -133,11 +126,9 @@ pub struct ReassignRequest {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ReassignmentItem {
     /// Topic name, or `id:` followed by the topic's UUID.
-    #[serde(alias = "topic")]
     #[schema(example = "orders")]
     pub topic_name: String,
     /// Partition number.
-    #[serde(alias = "partition")]
     pub partition_id: u32,
     /// Broker IDs of the target replicas, with the preferred leader first.
     pub replicas: Vec<u32>,
@@ -170,11 +161,9 @@ pub struct AlterPartitionsRequest {
 pub struct IsrItem {
     /// `id:` followed by the topic's UUID. A name is also accepted, but a delayed update could then
     /// change a recreated topic with the same name.
-    #[serde(alias = "topic")]
     #[schema(example = "id:01a2b2f1-814f-70b3-b8fd-68142d8b7df9")]
     pub topic_name: String,
     /// Partition number.
-    #[serde(alias = "partition")]
     pub partition_id: u32,
     /// The leader epoch known to the broker.
     pub leader_epoch: u32,

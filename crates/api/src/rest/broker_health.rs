@@ -37,11 +37,9 @@ pub struct BrokerHealth {
     /// What is wrong, with causes before their effects. Empty only if all is well.
     pub problems: Vec<BrokerProblem>,
     /// What needs attention, but does not make the cluster unhealthy.
-    #[serde(default)]
     pub warnings: Vec<BrokerProblem>,
     /// The log directories of unfenced Kafka brokers. Without sizes, only those that are offline
     /// and have replicas.
-    #[serde(default)]
     pub log_directories: Vec<LogDirectory>,
     /// The brokers that are quarantined or on probation. Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -152,12 +150,10 @@ impl FindingKind {
 #[non_exhaustive]
 pub struct BrokerProblem {
     /// What it is about.
-    #[serde(default)]
     pub kind: FindingKind,
     /// The one resource that it concerns, such as `job/3`, `topic/orders` or `broker/1`.
     pub subject: Option<String>,
-    /// What is wrong. It is the start of `message`. An older release omits it.
-    #[serde(default)]
+    /// What is wrong. It is the start of `message`.
     pub summary: String,
     /// What to do about it, if that is known separately.
     pub advice: Option<String>,

@@ -9,7 +9,7 @@ use uuid::Uuid;
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RegisterBrokerRequest {
     /// Broker ID. Range: 0 to 2147483647.
-    #[serde(default, alias = "brokerId", skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(required = true, example = 101)]
     pub id: Option<u32>,
     /// Host that clients connect to.
@@ -30,15 +30,13 @@ pub struct RegisterBrokerRequest {
     /// The cluster that the broker expects to join. Registration is rejected if it does not match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
-    /// Up to 16 additional listeners. Requires feature level 4.
+    /// Up to 16 additional listeners.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listeners: Option<Vec<ListenerBody>>,
-    /// The features that the broker supports. Defaults to all feature levels and no flags. Requires
-    /// feature level 4.
+    /// The features that the broker supports. Defaults to all feature levels and no flags.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub features: Option<BrokerFeaturesBody>,
-    /// The broker's previous epoch, if it shut down cleanly and flushed all data to disk. Requires
-    /// feature level 4.
+    /// The broker's previous epoch, if it shut down cleanly and flushed all data to disk.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous_broker_epoch: Option<u64>,
 }

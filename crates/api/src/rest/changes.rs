@@ -7,7 +7,6 @@ use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 use super::brokers::BrokerResponse;
-use super::query::Consistency;
 use super::topics::PartitionResponse;
 use crate::problem::Problem;
 
@@ -15,6 +14,7 @@ use crate::problem::Problem;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct ChangesQuery {
     /// The first index to return, which is one more than the last index that the client has.
     /// Default: the next entry.
@@ -35,14 +35,8 @@ pub struct ChangesQuery {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct StateQuery {
-    /// Read consistency. Default: `local`.
-    #[param(inline)]
-    pub consistency: Option<Consistency>,
-    /// Wait until this node has applied this index.
-    pub min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    pub timeout_ms: Option<u64>,
     /// Comma-separated kinds to include: `topics`, `partitions`, `brokers`, `configs`, `features`,
     /// `groups`. Default: all.
     #[param(example = "topics,partitions")]
@@ -62,13 +56,11 @@ pub struct ChangeEvent {
     pub kind: EventKind,
     /// After applying this event, the client has all changes up to this index.
     pub index: u64,
-    /// The cluster that `index` belongs to. Omitted by older releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cluster_id: Option<String>,
+    /// The cluster that `index` belongs to.
+    pub cluster_id: String,
     /// The log history that `index` belongs to. If this or `clusterId` differs from the client's
     /// snapshot, discard the event and read a new snapshot.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub incarnation: Option<String>,
+    pub incarnation: String,
     /// Node ID of the controller, in `progress` events. Omitted while this node knows no
     /// controller, in which case another node may be more up to date.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -16,7 +16,6 @@ pub struct FeaturesResponse {
     /// Highest feature level that this node supports.
     pub supported_max: u32,
     /// The enabled feature flags.
-    #[serde(default)]
     pub flags: Vec<String>,
 }
 

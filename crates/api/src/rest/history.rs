@@ -3,24 +3,12 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::query::Consistency;
-
 /// Query parameters of `GET /events`. An event must match all the filters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
 #[non_exhaustive]
 pub struct HistoryQuery {
-    /// Read consistency. Default: `local`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(inline)]
-    pub consistency: Option<Consistency>,
-    /// Wait until this node has applied this index.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub timeout_ms: Option<u64>,
     /// Only events at or after this time, in Unix milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since_ms: Option<i64>,
@@ -62,18 +50,16 @@ pub struct HistoryPage {
     pub events: Vec<ClusterEvent>,
     /// Whether more events match: later ones with `after`, and otherwise earlier ones.
     pub has_more: bool,
-    /// The time of the oldest event of any kind, in Unix milliseconds. It is `null` below feature
-    /// level 9, which records no events.
+    /// The time of the oldest event of any kind, in Unix milliseconds. It is `null` if there is
+    /// none.
     pub starts_at_ms: Option<i64>,
     /// The requested kinds that do not reach back that far.
     pub truncated: Vec<TruncatedKind>,
     /// Pass this as `after`, with the same filters, to get the later events. It is `null` with
     /// `before`.
-    #[serde(default)]
     pub cursor: Option<String>,
     /// With `after`, up to this many of the later events were dropped before this request. If it
     /// is 0, none is missing.
-    #[serde(default)]
     pub missed: u64,
 }
 
@@ -106,7 +92,6 @@ pub struct ClusterEvent {
     /// What it happened to, such as `topics/orders`, `brokers/1`, `jobs/17` or `cluster`.
     pub subject: String,
     /// Other subjects that it is about: a job's brokers, or the topics that share the event.
-    #[serde(default)]
     pub related: Vec<String>,
     /// The move job that it is about, or whose moves it affects.
     pub job_id: Option<u64>,

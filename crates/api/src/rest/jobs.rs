@@ -2,12 +2,11 @@
 
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::planning::PlanSpec;
-use super::plans::PlannedMove;
+use super::plans::{Move, PlanSpec};
 use super::progress::{CopyProgress, MoveProgress, WaitReason};
 
 /// The default of [`JobRequest::wave_size`].
@@ -26,7 +25,8 @@ pub struct JobRequest {
     pub plan: PlanSpec,
     /// The `moves` of a goal's preview. If they are missing or out of date,
     /// the controller makes a plan.
-    pub moves: Option<Vec<PlannedMove>>,
+    #[serde(serialize_with = "without_sizes")]
+    pub moves: Option<Vec<Move>>,
     /// Identifies this request, so that a retry changes nothing.
     pub submission_id: Option<Uuid>,
     /// The most partitions that are copied at a time. Range: 1 to 500. Default: 50.
@@ -35,6 +35,34 @@ pub struct JobRequest {
     pub per_broker: Option<u16>,
     /// The `checkKinds` that the job's plans may have. Default: any.
     pub accepted_checks: Option<Vec<String>>,
+}
+
+/// The controller ignores the sizes of submitted moves, and its limit on the body has no room for
+/// them.
+#[expect(clippy::ref_option, reason = "serde requires this signature")]
+fn without_sizes<S: Serializer>(
+    moves: &Option<Vec<Move>>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    #[derive(Serialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Submitted<'a> {
+        topic_name: &'a str,
+        topic_id: Uuid,
+        partition_id: u32,
+        from: &'a [u32],
+        to: &'a [u32],
+    }
+    let Some(moves) = moves else {
+        return serializer.serialize_none();
+    };
+    serializer.collect_seq(moves.iter().map(|planned| Submitted {
+        topic_name: &planned.topic_name,
+        topic_id: planned.topic_id,
+        partition_id: planned.partition_id,
+        from: &planned.from,
+        to: &planned.to,
+    }))
 }
 
 /// Request body of `PATCH /move-jobs/{id}`. Set one field.
@@ -168,4 +196,23 @@ pub struct JobWait {
 pub struct ReleasedThrottle {
     /// The rate that was removed, in bytes per second. Null if there was none, or it is still needed.
     pub rate: Option<u64>,
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn submitted_moves_have_every_field_but_their_size() {
+        let mut planned = json!({
+            "topicName": "orders", "topicId": Uuid::nil(), "partitionId": 3, "from": [1], "to": [2],
+        });
+        let expected = json!([planned]);
+        planned["bytes"] = 7.into();
+        let request = json!({"plan": {"goal": "REBALANCE"}, "moves": [planned]});
+        let request: JobRequest = serde_json::from_value(request).unwrap();
+        assert_eq!(json!(request)["moves"], expected);
+    }
 }

@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use super::query::Consistency;
 use super::topics::ConfigValue;
 
 /// Response to `GET /kafka`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[non_exhaustive]
 pub struct KafkaResponse {
     /// Whether the cluster serves Kafka brokers. This cannot be undone.
     pub enabled: bool,
@@ -32,16 +32,6 @@ pub struct KafkaResponse {
     /// Describes the stored configs that Kafka would reject, which are translated or withheld.
     /// Lists at most 100.
     pub config_problems: Vec<String>,
-}
-
-/// The whole response to `GET /kafka`, including the fields that [`KafkaResponse`] lacks.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-#[non_exhaustive]
-pub struct KafkaStatusResponse {
-    /// The fields that every release has.
-    #[serde(flatten)]
-    pub kafka: KafkaResponse,
     /// The Kafka brokers that have not fetched from this controller, and so may have seen lost
     /// changes. Present only on the controller, while a restore or recovery is not confirmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -126,17 +116,8 @@ pub struct AdoptReplicasResponse {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct ListAclsQuery {
-    /// Read consistency. Default: `local`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(inline)]
-    pub consistency: Option<Consistency>,
-    /// Wait until this node has applied this index.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub timeout_ms: Option<u64>,
     /// Maximum number of ACLs to return. Range: 1 to 1000. Default: 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<u32>,
@@ -232,50 +213,26 @@ pub struct AlterAclsRequest {
 }
 
 /// Response to `PATCH /kafka/acls`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[non_exhaustive]
 pub struct AlterAclsResponse {
     /// Number of ACLs that were created or deleted.
     pub changed: u32,
     /// Whether the responding node's authorizer is on after the change. While it is off, every
     /// Kafka client may do everything.
     pub authorizer_enabled: bool,
-}
-
-/// Response to `PATCH /kafka/acls`, with the change's effects on other clients.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
-pub struct AclChangeReport {
-    /// What has changed.
-    #[serde(flatten)]
-    pub change: AlterAclsResponse,
     /// Names the resources that may have been open to everyone until now. Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
-}
-
-impl AclChangeReport {
-    /// Creates a report.
-    pub fn new(change: AlterAclsResponse, warnings: Vec<String>) -> Self {
-        Self { change, warnings }
-    }
 }
 
 /// Query parameters of `GET /kafka/quotas`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct ListQuotasQuery {
-    /// Read consistency. Default: `local`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(inline)]
-    pub consistency: Option<Consistency>,
-    /// Wait until this node has applied this index.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub timeout_ms: Option<u64>,
     /// Maximum number of quotas to return. Range: 1 to 1000. Default: 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<u32>,

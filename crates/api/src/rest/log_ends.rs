@@ -32,7 +32,6 @@ pub struct ReplicaLogEnd {
     /// The offset after its last record. Null if unknown.
     pub end_offset: Option<u64>,
     /// The first offset of a gap, from which a power cut has taken records. Null if none was found.
-    #[serde(default)]
     pub gap_offset: Option<u64>,
     /// Why the log end is unknown.
     pub error: Option<String>,

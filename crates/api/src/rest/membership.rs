@@ -43,6 +43,7 @@ pub struct ObserverRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct RemoveObserverQuery {
     /// Required. The `committedMembershipIndex` from `GET /quorum` that this change is based on.
     #[serde(skip_serializing_if = "Option::is_none")]

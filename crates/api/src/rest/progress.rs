@@ -32,7 +32,6 @@ pub struct Progress {
     /// Number of topics that set a list of throttled replicas.
     pub throttled_topics: u64,
     /// What the moves wait for. Whatever needs attention comes first.
-    #[serde(default)]
     pub waiting_for: Vec<JobWait>,
 }
 
@@ -73,13 +72,10 @@ pub struct MoveProgress {
     #[serde(flatten)]
     pub copy: CopyProgress,
     /// The replicas once the move has completed.
-    #[serde(default)]
     pub target_replicas: Vec<u32>,
     /// The brokers that the move waits for.
-    #[serde(default)]
     pub waiting_for: Vec<Wait>,
     /// The same in words.
-    #[serde(default)]
     pub waiting: String,
     /// The job that runs the move, if any.
     pub job_id: Option<u64>,

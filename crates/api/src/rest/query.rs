@@ -27,10 +27,11 @@ pub enum Ack {
     Projected,
 }
 
-/// Query parameters common to all metadata reads.
+/// Query parameters common to all metadata reads. A route's own parameters have a separate type.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct ReadQuery {
     /// Read consistency. Default: `local`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -48,17 +49,8 @@ pub struct ReadQuery {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct ClusterQuery {
-    /// Read consistency. Default: `local`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(inline)]
-    pub consistency: Option<Consistency>,
-    /// Wait until this node has applied this index. Use it to read your own writes on any node.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub timeout_ms: Option<u64>,
     /// Return a `CompactClusterResponse`, which refers to brokers by ID and is about a quarter of
     /// the size.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -73,11 +65,11 @@ pub enum Require {
     Leader,
 }
 
-/// Query parameters of `GET /controller`. Unknown parameters are ignored for backward
-/// compatibility.
+/// Query parameters of `GET /controller`. Unknown parameters are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct ControllerQuery {
     /// If `leader`, the controller returns 200 and all other nodes return 503. Intended for load
     /// balancer health checks.
@@ -90,17 +82,8 @@ pub struct ControllerQuery {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct ListTopicsQuery {
-    /// Read consistency. Default: `local`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(inline)]
-    pub consistency: Option<Consistency>,
-    /// Wait until this node has applied this index.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub timeout_ms: Option<u64>,
     /// Maximum number of topics to return. Range: 1 to 1000. Default: 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<u32>,
@@ -158,6 +141,7 @@ pub struct TryWriteQuery {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct EventsQuery {
     /// Stream server-sent events. Otherwise the recent events are returned as JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -168,6 +152,7 @@ pub struct EventsQuery {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct SnapshotQuery {
     /// Take a new snapshot that includes every write acknowledged before this request. Requires a
     /// majority of voters to be available.
@@ -179,6 +164,7 @@ pub struct SnapshotQuery {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct StateHashQuery {
     /// The index to return the hash for. The request waits until it is applied. Default: the
     /// current index. A node keeps the hashes of the last 8192 entries since it started, and
@@ -194,6 +180,7 @@ pub struct StateHashQuery {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct PreRestartQuery {
     /// The member to be stopped. Default: the node that receives the request.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -204,6 +191,7 @@ pub struct PreRestartQuery {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
+#[non_exhaustive]
 pub struct PostRestartQuery {
     /// The index that this node must have applied. Default: 0.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -38,8 +38,7 @@ pub struct QuorumResponse {
     pub last_index: u64,
     /// Term of the entry at `lastIndex`. The log with the higher last term is more up to date. If
     /// the terms are equal, the longer log is.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_term: Option<u64>,
+    pub last_term: u64,
     /// Last index that the node has written durably to its log.
     pub durable_index: u64,
     /// Highest index that the node has applied.
@@ -72,14 +71,12 @@ pub struct QuorumResponse {
     pub stopping: bool,
     /// Active alarms.
     pub alarms: Vec<String>,
-    /// The node's TLS and authentication status. Omitted by releases that support neither.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub security: Option<SecurityResponse>,
+    /// The node's TLS and authentication status.
+    pub security: SecurityResponse,
     /// Usage of the disk that holds the log, sampled every few seconds. Omitted if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskResponse>,
     /// The address and feature levels of each member that has reported them or is registered.
-    #[serde(default)]
     pub nodes: Vec<NodeResponse>,
 }
 
@@ -96,8 +93,7 @@ pub struct NodeResponse {
     /// Highest feature level that the member supports.
     pub supported_max: u32,
     /// Whether this address and these levels are recorded in the log. The controller registers
-    /// every member at feature level 5 and above.
-    #[serde(default)]
+    /// every member.
     pub registered: bool,
     // Must not directly follow `id`: scripts from the manual use that pair to find the voters.
     /// ID of the member's data directory. After a disk replacement, a node briefly appears as two

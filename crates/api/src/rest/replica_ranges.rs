@@ -6,7 +6,6 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::query::Consistency;
 use super::topics::PartitionResponse;
 
 /// Query parameters of `GET /replica-ranges`.
@@ -15,13 +14,6 @@ use super::topics::PartitionResponse;
 #[into_params(parameter_in = Query)]
 #[non_exhaustive]
 pub struct ReplicaRangesQuery {
-    /// Read consistency. Default: `local`.
-    #[param(inline)]
-    pub consistency: Option<Consistency>,
-    /// Wait until this node has applied this index.
-    pub min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    pub timeout_ms: Option<u64>,
     /// Return only topics whose names start with this prefix.
     pub prefix: Option<String>,
 }

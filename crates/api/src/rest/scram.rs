@@ -39,14 +39,9 @@ pub struct ScramCredentialInfo {
         rename = "mayBeBroker"
     )]
     pub may_be_broker: bool,
-    /// A digest of the salt, by which a client can recognise a credential that it has set. Omitted
-    /// by releases before 0.6.0.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        rename = "saltDigest"
-    )]
-    pub salt_digest: Option<String>,
+    /// A digest of the salt, by which a client can recognise a credential that it has set.
+    #[serde(rename = "saltDigest")]
+    pub salt_digest: String,
 }
 
 /// Body of `PATCH /kafka/scram-credentials`. The changes are applied atomically.

@@ -66,7 +66,6 @@ pub struct TopicSize {
     pub age_ms: u64,
     /// The size of each partition, indexed by partition number, with null for an unknown one.
     /// Empty unless the request has `partitions=true`.
-    #[serde(default)]
     pub partition_bytes: Vec<Option<u64>>,
 }
 

@@ -67,7 +67,6 @@ pub struct TopicResponse {
     #[serde(default, skip_serializing_if = "is_zero")]
     pub created_index: u64,
     /// The effective value of `min.insync.replicas`.
-    #[serde(default)]
     pub min_insync_replicas: u32,
     /// The topic's config overrides.
     pub configs: BTreeMap<String, String>,

@@ -36,11 +36,11 @@ pub struct ComparisonBody {
     pub value: ConfigValue,
     /// Topic name, or `id:` followed by the topic's UUID. Required for every field except
     /// `brokerEpoch`.
-    #[serde(default, alias = "topic", skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(example = "orders")]
     pub topic_name: Option<String>,
     /// Partition number. Required for `leaderId`, `leaderEpoch` and `partitionEpoch`.
-    #[serde(default, alias = "partition", skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_id: Option<u32>,
     /// Config name. Required for `config`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -6,8 +6,7 @@ mod resources;
 
 use anyhow::ensure;
 use clap::Subcommand;
-use dmq_api::rest::kafka::{AclChangeReport, AlterAclsRequest, KafkaAcl, KafkaAclList};
-use http::Method;
+use dmq_api::rest::kafka::{AlterAclsRequest, KafkaAcl, KafkaAclList};
 
 use self::entries::Entries;
 use self::lists::Names;
@@ -87,12 +86,9 @@ impl Change {
             create: Some(acls.clone()),
             delete: None,
         };
-        let path = format!("/kafka/acls?validateOnly={}", self.dry_run);
-        let sent = connection
-            .client
-            .write(Method::PATCH, &path, Some(&request));
-        let report: AclChangeReport = sent.await?.body;
-        let added = report.change.changed;
+        let sent = connection.client.alter_kafka_acls(&request, self.dry_run);
+        let report = sent.await?.body;
+        let added = report.changed;
         let existing = acls.len().saturating_sub(usize::try_from(added)?);
         show(&acls, format)?;
         let verb = if self.dry_run { "Would add" } else { "Added" };

@@ -9,8 +9,7 @@ use anyhow::{Context as _, ensure};
 use clap::Subcommand;
 use dmq_api::rest::broker_health::{BrokerHealth, LogDirectory};
 use dmq_api::rest::brokers::{BrokerResponse, ListenerBody};
-use dmq_api::rest::planning::Goal;
-use dmq_api::rest::plans::{BrokerLoad, LoadResponse};
+use dmq_api::rest::plans::{BrokerLoad, Goal, LoadResponse};
 use dmq_api::rest::quarantine::{BrokerQuarantine, QuarantineStage};
 use dmq_api::rest::sizes::BrokerSize;
 use serde::Serialize;
@@ -18,7 +17,6 @@ use serde_json::json;
 
 use crate::commands::events;
 use crate::connect::Connection;
-use crate::hints::has_code;
 use crate::moves;
 use crate::output::{Format, counted, line, or_dash, print_stderr, time};
 use crate::sizes::{OfBrokers, age_cell, bytes_cell, note};
@@ -85,7 +83,7 @@ pub(crate) enum Command {
 struct Row {
     #[serde(flatten)]
     broker: BrokerResponse,
-    /// Omitted if the node does not report it.
+    /// Omitted if the broker was unregistered between the two reads.
     #[serde(flatten)]
     usage: Option<Usage>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -164,33 +162,25 @@ impl Row {
     }
 }
 
-/// Returns the brokers' load if the node reports it. `list` and `get` also work with older nodes.
-async fn load(connection: &Connection) -> Vec<BrokerLoad> {
-    let load = connection.read::<LoadResponse>("/load").await;
-    load.unwrap_or_default().brokers
-}
-
-/// Read this after the sizes, which refreshes the log directories. Older nodes report nothing.
+/// Read this after the sizes, which refreshes the log directories.
 async fn health(connection: &Connection) -> BrokerHealth {
     let health = connection.read::<BrokerHealth>("/broker-health").await;
     health.unwrap_or_else(|error| {
-        if !has_code(&error, "NOT_FOUND") {
-            print_stderr(&format!(
-                "warning: the log directories and quarantines were not checked: {error:#}"
-            ));
-        }
+        print_stderr(&format!(
+            "warning: the log directories and quarantines were not checked: {error:#}"
+        ));
         BrokerHealth::default()
     })
 }
 
 async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
     let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
-    let load = load(connection).await;
+    let load: LoadResponse = connection.read("/load").await?;
     let sizes = OfBrokers::read(connection, format).await;
     let health = health(connection).await;
     let rows = brokers
         .into_iter()
-        .map(|it| Row::new(it, &load, &sizes, &health));
+        .map(|broker| Row::new(broker, &load.brokers, &sizes, &health));
     let rows: Vec<Row> = rows.collect();
     format.list(&rows, &table(&rows, format), "brokers")?;
     if matches!(format, Format::Table | Format::Wide) {
@@ -208,7 +198,8 @@ async fn get(connection: &Connection, id: u32, format: Format) -> anyhow::Result
     let broker = connection.read(&format!("/brokers/{id}")).await?;
     let sizes = OfBrokers::read(connection, format).await;
     let health = health(connection).await;
-    let row = Row::new(broker, &load(connection).await, &sizes, &health);
+    let load: LoadResponse = connection.read("/load").await?;
+    let row = Row::new(broker, &load.brokers, &sizes, &health);
     format.list(&row, &table(std::slice::from_ref(&row), format), "brokers")?;
     if matches!(format, Format::Table | Format::Wide) && !row.broker.listeners.is_empty() {
         line("")?;

@@ -58,8 +58,7 @@ async fn member(connection: &Connection, seen: &MemberResponse) -> Member {
     Member {
         id: seen.id,
         reachable: own.is_some(),
-        // Only releases without TLS omit the field.
-        security: own.map(|own| own.security.unwrap_or_default()),
+        security: own.map(|own| own.security),
     }
 }
 

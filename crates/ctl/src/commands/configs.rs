@@ -10,11 +10,11 @@ use std::io::{self, Read};
 use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
 use dmq_api::client::ClientError;
-use dmq_api::files::text;
 use dmq_api::rest::configs::{
     AlterConfigsRequest, AlterConfigsResponse, ConfigResponse, ConfigsResponse,
 };
 use dmq_api::rest::topics::ConfigValue;
+use dmq_files::text;
 use http::Method;
 
 use self::resource::{Kind, Resource};

@@ -11,7 +11,7 @@ use jiff::{Timestamp, civil};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::connect::Connection;
-use crate::hints::{explain, has_code};
+use crate::hints::explain;
 use crate::output::{Format, counted, line, print_stderr, time};
 use crate::table::Table;
 use crate::units;
@@ -66,19 +66,11 @@ impl Command {
             Some(id) => all_after(&connection, &filter, id.trim()).await,
             None => latest(&connection, &filter, limit.unwrap_or(usize::MAX)).await,
         };
-        let page = match page {
-            Err(error) if has_code(&error, "NOT_FOUND") => {
-                bail!("the quorum has no event history; upgrade its nodes to 0.5.0 or later")
-            }
-            page => page.context("failed to read the events")?,
-        };
-        let Some(start) = page.starts_at_ms else {
-            bail!("the event history needs feature level 9; see `features get`");
-        };
+        let page = page.context("failed to read the events")?;
         // The page itself has these facts.
         let is_whole = matches!(format, Format::Json | Format::Yaml) && !self.follow;
         if !is_whole && self.after.is_none() {
-            self.explain_reach(&page, start);
+            self.explain_reach(&page);
         }
         let after = self.after.as_deref().map_or("0-0", str::trim);
         if self.follow {
@@ -127,7 +119,7 @@ impl Command {
     }
 
     /// Reports what may be missing from the requested time.
-    fn explain_reach(&self, page: &HistoryPage, start: i64) {
+    fn explain_reach(&self, page: &HistoryPage) {
         let since = self.since.map_or(i64::MIN, Timestamp::as_millisecond);
         let shown_since = match page.events.first() {
             Some(first) if page.has_more => {
@@ -137,7 +129,9 @@ impl Command {
             }
             _ => since,
         };
-        if shown_since < start {
+        if let Some(start) = page.starts_at_ms
+            && shown_since < start
+        {
             print_stderr(&format!("The history starts at {}.", time(start)));
         }
         for kind in &page.truncated {
@@ -168,9 +162,7 @@ pub(crate) async fn print_recent(
             format.table(&table(&page.events))
         }
         Err(error) => {
-            if !has_code(&error, "NOT_FOUND") {
-                print_stderr(&format!("Failed to read the events: {}", explain(&error)));
-            }
+            print_stderr(&format!("Failed to read the events: {}", explain(&error)));
             Ok(())
         }
     }
@@ -201,7 +193,7 @@ async fn latest(
 async fn all_after(connection: &Connection, filter: &str, id: &str) -> anyhow::Result<HistoryPage> {
     let mut all = page_after(connection, filter, id).await?;
     while all.has_more
-        && let Some(position) = end_of(&all)
+        && let Some(position) = &all.cursor
     {
         let mut later = page_after(connection, filter, position).await?;
         all.events.append(&mut later.events);
@@ -219,12 +211,6 @@ async fn page_after(
     let position = utf8_percent_encode(position, NON_ALPHANUMERIC);
     let path = format!("/events?limit={PAGE_MAX}&after={position}{filter}");
     Box::pin(connection.read(&path)).await
-}
-
-/// Returns where the next page starts. The nodes of 0.5.0 return no cursor.
-fn end_of(page: &HistoryPage) -> Option<&str> {
-    let last = page.events.last().map(|event| event.id.as_str());
-    page.cursor.as_deref().or(last)
 }
 
 fn describe_gap(missed: u64, after: &str) -> String {

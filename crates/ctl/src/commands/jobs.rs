@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use clap::Subcommand;
 use dmq_api::rest::jobs::{Job, JobRequest, JobState, JobUpdate, JobWait};
 
 use super::events;
 use crate::connect::Connection;
-use crate::hints::has_code;
 use crate::moves::Watch;
 use crate::moves::progress::{describe, per_second};
 use crate::output::{Format, counted, key_values, line, or_dash, print_stderr, time};
@@ -100,18 +99,8 @@ impl Command {
     }
 }
 
-/// Commands call this first, because it detects a controller that has no jobs.
 pub(crate) async fn list(connection: &Connection) -> anyhow::Result<Vec<Job>> {
-    match Box::pin(connection.client.jobs())
-        .await
-        .map_err(anyhow::Error::from)
-    {
-        Err(error) if has_code(&error, "NOT_FOUND") => bail!(
-            "the quorum does not support move jobs; upgrade all its nodes, or use the dmqctl of \
-             their version"
-        ),
-        response => Ok(response?.body.jobs),
-    }
+    Ok(Box::pin(connection.client.jobs()).await?.body.jobs)
 }
 
 pub(crate) async fn submit(connection: &Connection, request: &JobRequest) -> anyhow::Result<Job> {

@@ -6,11 +6,10 @@ use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
 use clap::Subcommand;
-use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse, KafkaStatusResponse};
+use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse};
 use dmq_api::rest::quorum::QuorumResponse;
 
 use crate::connect::Connection;
-use crate::legacy;
 use crate::output::{Format, joined, key_values, line, print_stderr};
 use crate::table::Table;
 
@@ -41,25 +40,18 @@ const FOREIGN_ADVICE: &str = "Confirming does not release a broker that has foll
 impl Command {
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         let quorum: QuorumResponse = connection.read("/quorum").await?;
-        let mut whole = status(connection, &quorum).await?;
-        let is_harmless = is_harmless(&whole);
-        if whole.kafka.recovery_unconfirmed && whole.unchecked_brokers.is_none() {
-            whole.unchecked_brokers = legacy::fenced_brokers(connection, &whole.kafka).await?;
-        }
+        let status = status(connection, &quorum).await?;
         let Self::ConfirmRecovery {
             force_cluster_id,
             broker_copy,
             overrides,
         } = self
         else {
-            return show(&whole, format);
+            return show(&status, format);
         };
-        ensure!(
-            whole.kafka.enabled,
-            "the cluster does not serve Kafka brokers"
-        );
+        ensure!(status.enabled, "the cluster does not serve Kafka brokers");
         let mut response = ConfirmRecoveryResponse { confirmed: false };
-        if whole.kafka.recovery_unconfirmed {
+        if status.recovery_unconfirmed {
             let cluster = &quorum.cluster_id;
             match (force_cluster_id, broker_copy) {
                 (Some(given), copy) if given == *cluster => {
@@ -70,20 +62,20 @@ impl Command {
                 (Some(given), _) => {
                     bail!("nothing was changed: this is cluster {cluster}, not {given}")
                 }
-                (None, None) if is_harmless => bail!(
+                (None, None) if is_harmless(&status) => bail!(
                     "nothing was changed. Every broker follows this quorum, so confirming loses \
                      nothing; run this command again with --force-cluster-id={cluster}"
                 ),
-                (None, None) => bail!(consequences(&whole, cluster, None)),
+                (None, None) => bail!(consequences(&status, cluster, None)),
                 (None, Some(copy)) => {
                     let losses =
                         Box::pin(broker_copy::preview(connection, copy, &overrides)).await?;
-                    bail!(consequences(&whole, cluster, Some(&losses)))
+                    bail!(consequences(&status, cluster, Some(&losses)))
                 }
             }
             response = connection.client.confirm_kafka_recovery().await?.body;
-        } else if !whole.kafka.held_brokers.is_empty() {
-            print_stderr(&format!("Held brokers: {}", held(&whole.kafka)));
+        } else if !status.held_brokers.is_empty() {
+            print_stderr(&format!("Held brokers: {}", held(&status)));
             print_stderr(FOREIGN_ADVICE);
         }
         format.one(&response, response.confirmed, || {
@@ -97,24 +89,21 @@ impl Command {
 }
 
 /// Returns the controller's response if it is reachable, because only that lists the held brokers.
-async fn status(
-    connection: &Connection,
-    quorum: &QuorumResponse,
-) -> anyhow::Result<KafkaStatusResponse> {
-    let mut status: KafkaStatusResponse = connection.read("/kafka").await?;
-    if !status.kafka.is_controller
+async fn status(connection: &Connection, quorum: &QuorumResponse) -> anyhow::Result<KafkaResponse> {
+    let mut status: KafkaResponse = connection.read("/kafka").await?;
+    if !status.is_controller
         && connection.controller_view(quorum).await.is_some()
         && let Some(theirs) = connection.ask(quorum.leader_url.as_ref(), "/kafka").await
     {
         status = theirs;
     }
-    if status.kafka.enabled && !status.kafka.is_controller {
+    if status.enabled && !status.is_controller {
         print_stderr("The controller is not reachable from here, so the held brokers are unknown.");
     }
     Ok(status)
 }
 
-fn unchecked(status: &KafkaStatusResponse) -> String {
+fn unchecked(status: &KafkaResponse) -> String {
     match &status.unchecked_brokers {
         None => "unknown".to_owned(),
         Some(brokers) if brokers.is_empty() => joined(brokers),
@@ -125,14 +114,14 @@ fn unchecked(status: &KafkaStatusResponse) -> String {
     }
 }
 
-/// Whether confirming loses nothing. Only the controller's own list of unchecked brokers shows that.
-fn is_harmless(status: &KafkaStatusResponse) -> bool {
-    status.kafka.held_brokers.is_empty() && status.unchecked_brokers == Some(Vec::new())
+/// Whether confirming loses nothing. Only the controller lists the unchecked brokers.
+fn is_harmless(status: &KafkaResponse) -> bool {
+    status.held_brokers.is_empty() && status.unchecked_brokers == Some(Vec::new())
 }
 
 /// Explains what confirming does, and how to avoid it.
-fn consequences(status: &KafkaStatusResponse, cluster: &str, losses: Option<&str>) -> String {
-    let (held, unchecked) = (held(&status.kafka), unchecked(status));
+fn consequences(status: &KafkaResponse, cluster: &str, losses: Option<&str>) -> String {
+    let (held, unchecked) = (held(status), unchecked(status));
     let is_decided = !status.abandoned_brokers.is_empty() && undecided(status).is_empty();
     let cost = match losses {
         Some(losses) => losses.to_owned(),
@@ -171,18 +160,18 @@ fn held(status: &KafkaResponse) -> String {
 }
 
 /// Returns the held brokers that the user has not decided on in a rebuild.
-fn undecided(status: &KafkaStatusResponse) -> Vec<u32> {
-    let held = status.kafka.held_brokers.iter().map(|broker| broker.id);
+fn undecided(status: &KafkaResponse) -> Vec<u32> {
+    let held = status.held_brokers.iter().map(|broker| broker.id);
     held.filter(|id| !status.abandoned_brokers.contains(id))
         .collect()
 }
 
-fn next_step(status: &KafkaStatusResponse) -> Option<String> {
+fn next_step(status: &KafkaResponse) -> Option<String> {
     let undecided = undecided(status);
     Some(
         match (status.abandoned_brokers.is_empty(), undecided.is_empty()) {
             (true, true) => return None,
-            (true, false) if !status.kafka.recovery_unconfirmed => {
+            (true, false) if !status.recovery_unconfirmed => {
                 "rebuild the quorum from the brokers if it lacks any of your topics. Only if it \
                  has them all, and you have moved a broker's metadata log or replaced its \
                  meta.properties: stop that broker, delete its __cluster_metadata-0 and start it"
@@ -204,18 +193,17 @@ fn next_step(status: &KafkaStatusResponse) -> Option<String> {
     )
 }
 
-fn show(whole: &KafkaStatusResponse, format: Format) -> anyhow::Result<()> {
-    let status = &whole.kafka;
+fn show(status: &KafkaResponse, format: Format) -> anyhow::Result<()> {
     let state = if status.enabled {
         "enabled"
     } else {
         "disabled"
     };
-    format.one(whole, state, || {
+    format.one(status, state, || {
         if !status.enabled {
             return line("Kafka is disabled; set kafka.port on every node to enable it");
         }
-        key_values(&summary(whole))?;
+        key_values(&summary(status))?;
         line("")?;
         let rows = status.voters.iter().map(|voter| {
             vec![
@@ -228,15 +216,14 @@ fn show(whole: &KafkaStatusResponse, format: Format) -> anyhow::Result<()> {
     })
 }
 
-fn summary(whole: &KafkaStatusResponse) -> Vec<(&'static str, String)> {
-    let status = &whole.kafka;
+fn summary(status: &KafkaResponse) -> Vec<(&'static str, String)> {
     let mut pairs = vec![("End offset", status.end_offset.to_string())];
     let features = status.features.iter();
     pairs.extend(features.map(|(name, level)| ("Feature", format!("{name}={level}"))));
     pairs.push(("Held brokers", held(status)));
-    pairs.extend(next_step(whole).map(|advice| ("Next step", advice)));
+    pairs.extend(next_step(status).map(|advice| ("Next step", advice)));
     if status.recovery_unconfirmed {
-        pairs.push(("Unchecked brokers", unchecked(whole)));
+        pairs.push(("Unchecked brokers", unchecked(status)));
         let advice = "not confirmed; see `dmqctl kafka confirm-recovery`";
         pairs.push(("Recovery", advice.to_owned()));
     }
@@ -251,18 +238,15 @@ mod tests {
 
     use super::*;
 
-    fn unconfirmed(held: &[u32], unchecked: &[u32]) -> KafkaStatusResponse {
-        let mut status = KafkaStatusResponse::default();
-        status.kafka = KafkaResponse {
-            enabled: true,
-            recovery_unconfirmed: true,
-            is_controller: true,
-            held_brokers: held
-                .iter()
-                .map(|&id| HeldBroker { id, offset: 7 })
-                .collect(),
-            ..KafkaResponse::default()
-        };
+    fn unconfirmed(held: &[u32], unchecked: &[u32]) -> KafkaResponse {
+        let mut status = KafkaResponse::default();
+        status.enabled = true;
+        status.recovery_unconfirmed = true;
+        status.is_controller = true;
+        status.held_brokers = held
+            .iter()
+            .map(|&id| HeldBroker { id, offset: 7 })
+            .collect();
         status.unchecked_brokers = Some(unchecked.to_vec());
         status
     }
@@ -303,14 +287,14 @@ mod tests {
     #[test]
     fn advice_for_a_foreign_log_starts_with_the_rebuild() {
         let mut status = unconfirmed(&[0], &[]);
-        status.kafka.recovery_unconfirmed = false;
+        status.recovery_unconfirmed = false;
         assert!(next_step(&status).unwrap().starts_with("rebuild"));
     }
 
     #[test]
     fn brokers_are_unknown_unless_the_controller_responded() {
         let mut status = unconfirmed(&[], &[]);
-        (status.kafka.is_controller, status.unchecked_brokers) = (false, None);
+        (status.is_controller, status.unchecked_brokers) = (false, None);
         for key in ["Held brokers", "Unchecked brokers"] {
             assert!(summary(&status).contains(&(key, "unknown".to_owned())));
         }

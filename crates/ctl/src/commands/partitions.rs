@@ -5,9 +5,7 @@ mod elect;
 use std::collections::BTreeMap;
 
 use clap::Subcommand;
-use dmq_api::client::ClientError;
-use dmq_api::rest::health::{PartitionState, PartitionStatus, PartitionStatusList};
-use dmq_api::rest::summary::TopicPartition;
+use dmq_api::rest::summary::{PartitionList, PartitionState, PartitionStatus};
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 use serde::Serialize;
 
@@ -15,7 +13,6 @@ use self::elect::Elect;
 use crate::commands::rejoin::Rejoin;
 use crate::commands::topic_lookup;
 use crate::connect::{Connection, Freshness};
-use crate::legacy::with_inferred_states;
 use crate::output::{Format, joined, or_dash};
 use crate::sizes::{OfTopics, Scope, age_cell, bytes_cell};
 use crate::table::Table;
@@ -54,6 +51,15 @@ pub(crate) struct Filter {
     /// Show partitions that are being reassigned.
     #[arg(long, visible_alias = "moving")]
     reassigning: bool,
+}
+
+/// A partition that a write has changed, or is about to.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct TopicPartition {
+    pub(super) topic_name: String,
+    #[serde(flatten)]
+    pub(super) partition: PartitionResponse,
 }
 
 /// A partition in the JSON and YAML output.
@@ -113,8 +119,8 @@ async fn show(
     let (Some(first), Some(last)) = (partitions.first(), partitions.last()) else {
         return format.list(&partitions, &table(partitions, format), "partitions");
     };
-    let scope = if first.row.topic_name == last.row.topic_name {
-        Scope::PartitionsOf(&first.row.topic_name)
+    let scope = if first.topic_name == last.topic_name {
+        Scope::PartitionsOf(&first.topic_name)
     } else {
         Scope::AllPartitions
     };
@@ -129,7 +135,7 @@ async fn show(
     Ok(())
 }
 
-fn size(PartitionStatus { row, .. }: &PartitionStatus, sizes: &OfTopics) -> Option<Size> {
+fn size(row: &PartitionStatus, sizes: &OfTopics) -> Option<Size> {
     Some(Size {
         bytes: sizes.of_partition(&row.topic_name, row.partition.partition_id)?,
         age_ms: sizes.of(&row.topic_name)?.age_ms,
@@ -170,7 +176,7 @@ async fn pages(
     let separator = if query.is_empty() { "" } else { "&" };
     let path = format!("{route}?limit=10000{separator}{query}");
     let mut partitions = Vec::new();
-    let take = |page: PartitionStatusList| {
+    let take = |page: PartitionList| {
         partitions.extend(page.partitions);
         page.next
     };
@@ -178,51 +184,45 @@ async fn pages(
     Ok(partitions)
 }
 
-/// Reads the states of a topic's partitions, which the topic itself does not include.
-pub(crate) async fn of_topic(
-    connection: &Connection,
-    topic: &TopicResponse,
-) -> anyhow::Result<Vec<PartitionStatus>> {
-    match list(connection, &format!("topic={}", topic.topic_name)).await {
-        Err(error) if is_from_older_node(&error) => with_inferred_states(&rows_of(topic)),
-        result => result,
-    }
-}
-
-/// Adds states to rows that a write to the replicas of `broker` has returned. The node does not
-/// have the rows of a dry run, so their state is inferred and checked against the node's minimum.
+/// Adds states to rows that a write to the replicas of `broker` has returned.
 pub(super) async fn with_states(
     connection: &Connection,
     broker: u32,
     rows: &[TopicPartition],
 ) -> anyhow::Result<Vec<PartitionStatus>> {
-    let current = match list_latest(connection, &format!("broker={broker}")).await {
-        Err(error) if is_from_older_node(&error) => Vec::new(),
-        result => result?,
+    let current = list_latest(connection, &format!("broker={broker}")).await?;
+    let minimums: BTreeMap<(&str, u32), u32> = current
+        .iter()
+        .map(|status| {
+            let key = (status.topic_name.as_str(), status.partition.partition_id);
+            (key, status.min_insync_replicas)
+        })
+        .collect();
+    let with_state = |TopicPartition {
+                          topic_name,
+                          partition,
+                      }: &TopicPartition| {
+        let key = (topic_name.as_str(), partition.partition_id);
+        let minimum = minimums.get(&key).copied().unwrap_or_default();
+        let state = state_of(partition, minimum);
+        PartitionStatus::new(topic_name.clone(), partition.clone(), state, minimum)
     };
-    let key = |row: &TopicPartition| (row.topic_name.clone(), row.partition.partition_id);
-    let current: BTreeMap<_, _> = current.iter().map(|it| (key(&it.row), it)).collect();
-    let mut statuses = with_inferred_states(rows)?;
-    for status in &mut statuses {
-        let Some(reported) = current.get(&key(&status.row)) else {
-            continue;
-        };
-        status.min_insync_replicas = reported.min_insync_replicas;
-        if reported.row == status.row {
-            status.state = reported.state;
-        } else if status.row.partition.isr.len() < reported.min_insync_replicas as usize {
-            status.state = status.state.min(PartitionState::UnderMinIsr);
-        }
-    }
-    Ok(statuses)
+    Ok(rows.iter().map(with_state).collect())
 }
 
-/// Whether the node rejected a list because it cannot narrow it to a topic or broker.
-fn is_from_older_node(error: &anyhow::Error) -> bool {
-    let problem = error
-        .downcast_ref::<ClientError>()
-        .and_then(ClientError::problem);
-    problem.is_some_and(|problem| matches!(&*problem.code, "INVALID_PARAMETER" | "NOT_FOUND"))
+/// Derives the state, because no node has the rows of a dry run.
+fn state_of(partition: &PartitionResponse, min_insync_replicas: u32) -> PartitionState {
+    if partition.is_offline() {
+        PartitionState::Offline
+    } else if partition.isr.len() < min_insync_replicas as usize {
+        PartitionState::UnderMinIsr
+    } else if partition.is_under_replicated() {
+        PartitionState::UnderReplicated
+    } else if is_moving(partition) {
+        PartitionState::Reassigning
+    } else {
+        PartitionState::InSync
+    }
 }
 
 fn rows_of(topic: &TopicResponse) -> Vec<TopicPartition> {
@@ -239,11 +239,11 @@ fn rows_of(topic: &TopicResponse) -> Vec<TopicPartition> {
 /// must find in place, and the default format has them only if a partition is moving.
 pub(crate) fn table(partitions: &[PartitionStatus], format: Format) -> Table {
     let is_wide = format == Format::Wide;
-    let is_any_moving = partitions.iter().any(|it| is_moving(&it.row.partition));
+    let is_any_moving = partitions.iter().any(|it| is_moving(&it.partition));
     let rows = partitions.iter().map(|status| {
-        let partition = &status.row.partition;
+        let partition = &status.partition;
         let mut row = vec![
-            status.row.topic_name.clone(),
+            status.topic_name.clone(),
             partition.partition_id.to_string(),
             status.state.to_string(),
             or_dash(partition.leader_id),

@@ -176,7 +176,7 @@ async fn best_view(connection: &Connection) -> QuorumResponse {
 }
 
 /// Formats the state size relative to its budget. Returns `None` if the node cannot serve reads or
-/// has no budget, as in earlier releases.
+/// has no budget.
 async fn state_size(connection: &Connection) -> Option<String> {
     let summary = connection
         .client
@@ -324,6 +324,7 @@ pub(crate) mod tests {
             "commitIndex": 8, "lastIndex": 8, "lastTerm": 2, "durableIndex": 8, "appliedIndex": 8, "logStartIndex": 0,
             "projection": {"index": 8, "lag": 0, "healthy": true, "stopped": false}, "membershipIndex": 1, "committedMembershipIndex": 1,
             "voters": [voter], "observers": [], "ready": true, "stopping": false, "alarms": [],
+            "security": dmq_api::rest::security::SecurityResponse::default(), "nodes": [],
         });
         serde_json::from_value(view).unwrap()
     }

@@ -58,7 +58,7 @@ pub(crate) struct Entity {
     #[arg(long, conflicts_with = "user")]
     user_defaults: bool,
     /// A client ID.
-    #[arg(long, value_name = "ID", alias = "client")]
+    #[arg(long, value_name = "ID")]
     client_id: Option<String>,
     /// Every client ID that has no quota of its own.
     #[arg(long, conflicts_with = "client_id")]

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use dmq_api::rest::jobs::JobState;
-use dmq_api::rest::planning::{Goal, PlanSpec};
+use dmq_api::rest::plans::{Goal, PlanSpec};
 use dmq_api::rest::progress::MoveProgress;
 
 use self::cancel::Cancel;

@@ -1,6 +1,6 @@
 //! The `rebalance` subcommand.
 
-use dmq_api::rest::planning::Goal;
+use dmq_api::rest::plans::Goal;
 
 use crate::connect::Connection;
 use crate::moves::{Flags, Submission, Topics};

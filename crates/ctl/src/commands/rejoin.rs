@@ -9,11 +9,11 @@ use anyhow::{Context as _, bail, ensure};
 use dmq_api::rest::batch::{AlterPartitionsRequest, BatchResponse, IsrItem};
 use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::controller::CompactClusterResponse;
-use dmq_api::rest::summary::TopicPartition;
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 use http::Method;
 
-use crate::commands::{partitions, topic_lookup};
+use crate::commands::partitions::{self, TopicPartition};
+use crate::commands::topic_lookup;
 use crate::connect::Connection;
 use crate::output::{Format, print_stderr};
 
@@ -212,7 +212,7 @@ mod tests {
         ];
         let topic = json!({
             "topicName": "orders", "topicId": ID, "numPartitions": 5, "replicationFactor": 2,
-            "createdAt": 0, "configs": {}, "partitions": partitions,
+            "createdAt": 0, "minInsyncReplicas": 1, "configs": {}, "partitions": partitions,
         });
         serde_json::from_value(json!({
             "version": 1, "clusterId": "dmq", "totalPartitions": 5, "brokers": brokers,

@@ -24,7 +24,6 @@ pub(crate) enum Command {
     #[command(alias = "describe")]
     List,
     /// Create a SCRAM user, or change its password.
-    #[command(alias = "create")]
     Set(Set),
     /// Delete a SCRAM user. Its ACLs, quotas and open connections remain.
     Delete(Delete),
@@ -71,9 +70,9 @@ pub(crate) struct Delete {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Mechanism {
-    #[value(name = "SCRAM-SHA-256", alias = "sha-256", alias = "sha256")]
+    #[value(name = "SCRAM-SHA-256")]
     Sha256,
-    #[value(name = "SCRAM-SHA-512", alias = "sha-512", alias = "sha512")]
+    #[value(name = "SCRAM-SHA-512")]
     Sha512,
 }
 

@@ -66,7 +66,7 @@ impl Follower {
     ) -> anyhow::Result<()> {
         let format = self.format;
         check_controller(connection, controller, format).await?;
-        if self.position.incarnation.as_ref() != Some(&connection.first.incarnation) {
+        if self.position.incarnation != connection.first.incarnation {
             let cause = "the quorum has a new incarnation";
             self.resynchronise(connection, cause).await?;
         } else if self.is_compacted {
@@ -132,28 +132,14 @@ async fn read_snapshot(
     connection: &Connection,
     consistency: &str,
 ) -> anyhow::Result<(Mirror, ChangePosition)> {
-    let Connection {
-        client, url, first, ..
-    } = connection;
+    let Connection { client, url, .. } = connection;
     let query = format!("kinds=topics,partitions,brokers&consistency={consistency}");
     let mut mirror = Mirror::default();
     let snapshot = client
         .scan_state_of(url, &query, |row| mirror.load(row))
         .await?;
-    // Older nodes do not say which log history an event belongs to.
-    let cluster_id = snapshot
-        .cluster_id
-        .unwrap_or_else(|| first.cluster_id.clone());
-    let incarnation = snapshot
-        .incarnation
-        .unwrap_or_else(|| first.incarnation.clone());
-    ensure_watched(connection, &cluster_id, &incarnation)?;
-    let position = ChangePosition {
-        cluster_id: Some(cluster_id),
-        incarnation: Some(incarnation),
-        index: snapshot.index,
-    };
-    Ok((mirror, position))
+    ensure_watched(connection, &snapshot.cluster_id, &snapshot.incarnation)?;
+    Ok((mirror, ChangePosition::of(&snapshot)))
 }
 
 /// Reports changes of the controller until the node has none. Elections are not part of the change

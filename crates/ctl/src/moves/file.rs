@@ -5,9 +5,8 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
-use dmq_api::files::text;
-use dmq_api::rest::planning::{Assignment, Plan};
-use dmq_api::rest::plans::PlannedMove;
+use dmq_api::rest::plans::{Assignment, Move, Plan};
+use dmq_files::text;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -165,11 +164,15 @@ pub(super) fn render(assignments: Vec<Assignment>) -> String {
 }
 
 /// Returns the partitions of a plan, each with its old or its new replicas.
-pub(super) fn assignments(plan: &Plan, replicas: fn(&PlannedMove) -> &Vec<u32>) -> Vec<Assignment> {
-    let assign = |it: &PlannedMove| {
-        Assignment::new(it.topic_name.clone(), it.partition_id, replicas(it).clone())
+pub(super) fn assignments(plan: &Plan, replicas: fn(&Move) -> &Vec<u32>) -> Vec<Assignment> {
+    let assign = |step: &Move| {
+        Assignment::new(
+            step.topic_name.clone(),
+            step.partition_id,
+            replicas(step).clone(),
+        )
     };
-    plan.moves.iter().map(|it| assign(&it.step)).collect()
+    plan.moves.iter().map(assign).collect()
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::value_parser;
 use dmq_api::rest::jobs::{PER_BROKER, WAVE_SIZE};
-use dmq_api::rest::planning::{Goal, PlanSpec};
+use dmq_api::rest::plans::{Goal, PlanSpec};
 
 use crate::commands::topic_lookup;
 use crate::connect::Connection;

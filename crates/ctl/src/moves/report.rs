@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::Context as _;
 use dmq_api::rest::jobs::Job;
-use dmq_api::rest::planning::{BrokerChange, Goal, Plan};
+use dmq_api::rest::plans::{BrokerChange, Goal, Plan};
 use dmq_api::rest::sizes::ByteSize;
 use serde::Serialize;
 
@@ -151,7 +151,7 @@ fn print(
 }
 
 fn replicas_to_copy(plan: &Plan) -> usize {
-    let steps = plan.moves.iter().map(|it| &it.step);
+    let steps = plan.moves.iter();
     steps.map(|it| without(&it.to, &it.from).len()).sum()
 }
 
@@ -170,17 +170,17 @@ fn summary(plan: &Plan) -> String {
 
 fn loads(plan: &Plan, is_wide: bool) -> Table {
     let shows_all = is_wide || plan.brokers.len() <= BROKERS_SHOWN_MAX;
-    let changes =
-        |it: &BrokerChange| it.load.before != it.load.after || it.bytes_before != it.bytes_after;
+    let changes = |broker: &BrokerChange| {
+        broker.before != broker.after || broker.bytes_before != broker.bytes_after
+    };
     let shown = plan.brokers.iter().filter(|it| shows_all || changes(it));
     let has_sizes = plan.sizes_age_ms.is_some();
     let rows = shown.map(|broker| {
-        let load = &broker.load;
         let mut cells = vec![
-            load.id.to_string(),
-            or_dash(load.rack.as_ref()),
-            format!("{} -> {}", load.before.replicas, load.after.replicas),
-            format!("{} -> {}", load.before.leaders, load.after.leaders),
+            broker.id.to_string(),
+            or_dash(broker.rack.as_ref()),
+            format!("{} -> {}", broker.before.replicas, broker.after.replicas),
+            format!("{} -> {}", broker.before.leaders, broker.after.leaders),
         ];
         if has_sizes {
             let [before, after] = [broker.bytes_before, broker.bytes_after].map(bytes_cell);
@@ -200,15 +200,14 @@ fn loads(plan: &Plan, is_wide: bool) -> Table {
 
 fn moves(plan: &Plan) -> Table {
     let has_sizes = plan.sizes_age_ms.is_some();
-    let rows = plan.moves.iter().map(|planned| {
-        let step = &planned.step;
+    let rows = plan.moves.iter().map(|step| {
         let mut cells = vec![
             step.topic_name.clone(),
             step.partition_id.to_string(),
             joined(&step.from),
             joined(&step.to),
         ];
-        cells.extend(has_sizes.then(|| bytes_cell(planned.bytes)));
+        cells.extend(has_sizes.then(|| bytes_cell(step.bytes)));
         cells
     });
     let sizes = if has_sizes { "TO-COPY" } else { "" };
@@ -217,26 +216,19 @@ fn moves(plan: &Plan) -> Table {
 
 #[cfg(test)]
 mod tests {
-    use dmq_api::rest::planning::Move;
-    use dmq_api::rest::plans::{Load, PlannedLoad};
-
     use super::*;
     use crate::moves::tests::step;
 
     /// Returns a plan that gives broker 7 a replica.
     fn plan_of(ids: std::ops::Range<u32>) -> Plan {
-        let broker = |id: u32| PlannedLoad {
-            id,
-            rack: None,
-            before: Load::default(),
-            after: Load {
-                replicas: u64::from(id == 7),
-                leaders: 0,
-            },
+        let broker = |id: u32| {
+            let mut broker = BrokerChange::default();
+            (broker.id, broker.after.replicas) = (id, u64::from(id == 7));
+            broker
         };
         let mut plan = Plan::default();
-        plan.brokers = ids.map(|id| broker(id).into()).collect();
-        plan.moves = vec![Move::new(step(1, 0, &[1], &[7]), None)];
+        plan.brokers = ids.map(broker).collect();
+        plan.moves = vec![step(1, 0, &[1], &[7])];
         plan
     }
 

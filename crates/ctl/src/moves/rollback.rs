@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{self, Path};
 
 use dmq_api::rest::controller::CompactClusterResponse;
-use dmq_api::rest::planning::{Assignment, Goal, Plan, PlanSpec};
+use dmq_api::rest::plans::{Assignment, Goal, Plan, PlanSpec};
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 
 use super::file;
@@ -70,7 +70,7 @@ fn judge(saved: &[Assignment], plan: &Plan, spec: &PlanSpec, topics: &[TopicResp
         is_moving && is_same_set(replicas, &without(&it.replicas, &it.adding_replicas))
     };
     let (mut missing, mut different) = (0, 0);
-    for step in plan.moves.iter().map(|it| &it.step) {
+    for step in &plan.moves {
         let current = partition(&step.topic_name, step.partition_id);
         match originals.get(&(step.topic_name.as_str(), step.partition_id)) {
             Some(replicas) if *replicas == step.from => {}
@@ -106,7 +106,7 @@ fn judge(saved: &[Assignment], plan: &Plan, spec: &PlanSpec, topics: &[TopicResp
 
 #[cfg(test)]
 mod tests {
-    use dmq_api::rest::planning::Move;
+
     use proptest::prelude::*;
     use serde_json::{Value, json};
 
@@ -123,8 +123,7 @@ mod tests {
         let mut plan = Plan::default();
         for &number in planned {
             let from = target(&topic.partitions[number as usize]);
-            plan.moves
-                .push(Move::new(step(1, number, &from, &[9]), None));
+            plan.moves.push(step(1, number, &from, &[9]));
         }
         judge(&saved.collect::<Vec<_>>(), &plan, spec, &[topic])
     }

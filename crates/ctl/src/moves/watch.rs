@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use dmq_api::rest::jobs::{Job, JobRequest, JobState};
-use dmq_api::rest::planning::{Goal, Plan};
+use dmq_api::rest::plans::{Goal, Plan};
 
 use super::progress::{Progress, per_second};
 use crate::commands::jobs;

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
 use dmq_api::client::trusting;
-use dmq_api::files::tokens::TokenFile;
 use dmq_api::rest::quorum::QuorumResponse;
 use dmq_crd::DmqMetadataCluster;
 use dmq_crd::names::{self, annotation, key, label};
+use dmq_files::tokens::TokenFile;
 use futures::future::join_all;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader, copy, sink};
@@ -116,8 +116,7 @@ impl Forwarder<'_> {
         Ok(join_all(views).await.into_iter().collect())
     }
 
-    /// Connects through `pod`. Falls back to the REST port for nodes of the first release, which
-    /// have no controller port.
+    /// Asks the node for its controller port, which may differ from the spec's during an update.
     async fn through(&self, pod: &Value, as_admin: bool) -> anyhow::Result<ForwardedConnection> {
         let direct = self
             .open(pod, self.cluster.spec.service.rest_port, as_admin)

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use dmq_api::rest::kafka::KafkaStatusResponse;
+use dmq_api::rest::kafka::KafkaResponse;
 use dmq_crd::condition::STALLED;
 use dmq_crd::names::{self, APP, REBUILT_BACKUP, annotation::REBUILD_FROM};
 use dmq_crd::{DmqMetadataCluster, Reason};
@@ -106,7 +106,7 @@ impl Command {
             return Ok((self.backup.clone(), false));
         }
         let (connection, _forward) = forwarder.to_controller(true).await?;
-        let status: KafkaStatusResponse = connection.read("/kafka").await?;
+        let status: KafkaResponse = connection.read("/kafka").await?;
         let mut file = self.backup.clone();
         if file.is_none() {
             download(
@@ -116,7 +116,7 @@ impl Command {
             )
             .await?;
         }
-        Ok((file, status.kafka.held_brokers.is_empty()))
+        Ok((file, status.held_brokers.is_empty()))
     }
 
     fn directory_for_copies<'a>(&'a self, scratch: &'a Path) -> anyhow::Result<&'a Path> {
@@ -263,11 +263,11 @@ async fn confirm(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
 }
 
 async fn not_following(connection: &Connection) -> anyhow::Result<Option<String>> {
-    let status: KafkaStatusResponse = connection.read("/kafka").await?;
-    if !status.kafka.is_controller {
+    let status: KafkaResponse = connection.read("/kafka").await?;
+    if !status.is_controller {
         return Ok(Some("(unknown)".to_owned()));
     }
-    let held = status.kafka.held_brokers.iter().map(|broker| broker.id);
+    let held = status.held_brokers.iter().map(|broker| broker.id);
     let brokers: Vec<u32> = held
         .chain(status.unchecked_brokers.unwrap_or_default())
         .collect();

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use dmq_api::certificates::check_pair;
-use dmq_api::rest::security::clean_pem;
 use dmq_ca::{Pair, issue_as, new_authority};
+use dmq_files::pem::clean_pem;
 use jiff::Timestamp;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};

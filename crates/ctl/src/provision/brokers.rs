@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, anyhow, ensure};
-use dmq_api::files::text;
+use dmq_files::text;
 use dmq_import::properties::Properties;
 use dmq_settings::table::{KAFKA_LISTENER_NAME, KAFKA_PORT, KAFKA_SUPER_USERS};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use dmq_api::files::yaml;
+use dmq_files::yaml;
 use dmq_import::ClusterId;
 use dmq_settings::table::ID_MAX;
 use serde::{Deserialize, Serialize};
@@ -214,7 +214,7 @@ impl Inventory {
         };
         let old = Self::parse(&file)?;
         if old != *self {
-            let file = dmq_api::files::text::normalize(&file).map_err(anyhow::Error::msg)?;
+            let file = dmq_files::text::normalize(&file).map_err(anyhow::Error::msg)?;
             let (old, new) = (serde_json::to_value(old)?, serde_json::to_value(self)?);
             let in_place = edit::update(&file, &old, &new)?;
             let is_right = Self::parse(&in_place).is_ok_and(|parsed| parsed == *self);

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::{anyhow, ensure};
-use dmq_api::accounts;
-use dmq_api::files::text;
-use dmq_api::files::tokens::TokenFile;
+use dmq_files::accounts;
+use dmq_files::text;
+use dmq_files::tokens::TokenFile;
 use dmq_settings::table::TLS_KAFKA_CERTIFICATE_FILE;
 use uuid::Uuid;
 

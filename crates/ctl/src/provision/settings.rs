@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use dmq_api::files::yaml;
+use dmq_files::yaml;
 use dmq_settings::Setting;
 use dmq_settings::table::{self as key, SETTINGS};
 use serde::{Deserialize, Serialize};
@@ -42,8 +42,10 @@ impl Settings {
     }
 
     fn flatten(&mut self, path: &str, tree: Value) -> anyhow::Result<()> {
-        let has_path = |setting: &&Setting| setting.paths().any(|known| known == path);
-        if let Some(setting) = SETTINGS.iter().find(has_path) {
+        if let Some(setting) = Setting::formerly(path) {
+            bail!("`{path}` was renamed; use `{setting}`");
+        }
+        if let Some(setting) = SETTINGS.iter().find(|setting| setting.path == path) {
             let is_scalar = !tree.is_null() && !tree.is_array();
             ensure!(
                 !is_scalar || setting.accepts(&text_of(&tree)),

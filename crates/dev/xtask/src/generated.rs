@@ -69,8 +69,8 @@ fn definition(kind: &str) -> anyhow::Result<String> {
 /// Protobuf code for peer messages, which use zero-copy byte fields, and for log entries.
 pub(crate) const MESSAGES: [GeneratedFile; 2] = [
     GeneratedFile {
-        file: "crates/api/proto/peer.rs",
-        generate: || messages("crates/api/proto/peer.proto", &["."]),
+        file: "crates/runtime/proto/peer.rs",
+        generate: || messages("crates/runtime/proto/peer.proto", &["."]),
     },
     GeneratedFile {
         file: "crates/metadata/proto/log.rs",

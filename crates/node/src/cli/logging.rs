@@ -34,31 +34,16 @@ pub fn install(config: &LogConfig) {
     drop(installed);
 }
 
-/// In a released filter, `dmq_node` is the whole server, so its directives also apply to the crates
-/// that have those modules now. They come first, so that a directive for such a crate wins.
+/// The target `dmq_node` stands for the whole server, so its directive also applies to the
+/// runtime and the REST API. The copies come first, so that a directive for such a crate wins.
 fn with_server_crates(filter: &str) -> String {
-    let mut directives = Vec::new();
-    let own = filter
+    let levels = filter
         .split(',')
-        .filter_map(|it| it.strip_prefix("dmq_node"));
-    for suffix in own {
-        if let Some(suffix) = suffix.strip_prefix("::rest") {
-            directives.push(format!("dmq_rest{suffix}"));
-        } else if let Some(suffix) = suffix.strip_prefix("::runtime") {
-            let module = if suffix.starts_with("::") {
-                ""
-            } else {
-                "::threads"
-            };
-            directives.push(format!("dmq_runtime{module}{suffix}"));
-        } else {
-            directives.push(format!("dmq_runtime{suffix}"));
-            if !suffix.starts_with("::") {
-                directives.push(format!("dmq_rest{suffix}"));
-            }
-        }
-    }
-    directives.push(filter.to_owned());
+        .filter_map(|directive| directive.strip_prefix("dmq_node"))
+        .filter(|level| !level.starts_with("::"));
+    let copies =
+        levels.flat_map(|level| ["dmq_runtime", "dmq_rest"].map(|name| format!("{name}{level}")));
+    let directives: Vec<String> = copies.chain([filter.to_owned()]).collect();
     directives.join(",")
 }
 
@@ -70,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn filter_for_dmq_node_covers_the_modules_that_it_had_in_a_release() {
+    fn filter_for_dmq_node_covers_the_whole_server() {
         let targets = [
             "dmq_node::kafka",
             "dmq_rest::auth",
@@ -81,13 +66,7 @@ mod tests {
             ("info", [false; 4]),
             ("info,dmq_node=debug", [true; 4]),
             ("info,dmq_node", [true; 4]),
-            ("info,dmq_node::rest=trace", [false, true, false, false]),
-            ("info,dmq_node::peer=debug", [false, false, true, false]),
-            ("info,dmq_node::runtime=debug", [false, false, false, true]),
-            (
-                "debug,dmq_node::runtime::threads=off",
-                [true, true, true, false],
-            ),
+            ("info,dmq_node::kafka=debug", [true, false, false, false]),
             ("dmq_rest=info,dmq_node=debug", [true, false, true, true]),
         ] {
             let parsed: Targets = with_server_crates(filter).parse().unwrap();

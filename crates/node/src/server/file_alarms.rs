@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dmq_api::files::tokens::TokenFile;
+use dmq_files::tokens::TokenFile;
 use dmq_replica::{AlarmKind, DriverInput};
 use dmq_runtime::config::{Config, Reloads};
 use dmq_runtime::metrics::Metrics;

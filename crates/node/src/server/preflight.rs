@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use dmq_api::files::tokens::TokenFile;
+use dmq_files::tokens::TokenFile;
 use dmq_runtime::accounts::Accounts;
 use dmq_runtime::brokers;
 use dmq_runtime::config::Config;

@@ -1,7 +1,7 @@
 //! The earlier versions of a Secret that brokers read only at startup. They are recorded on the
 //! Secret, so that a pod's age shows which one its broker has loaded.
 
-mod legacy;
+mod last_change;
 
 use dmq_crd::names::annotation;
 use jiff::{SignedDuration, Timestamp};
@@ -33,7 +33,7 @@ impl EarlierVersions {
         let annotations = secret.annotations.as_ref();
         let recorded = annotations.and_then(|all| all.get(annotation::EARLIER_VERSIONS));
         let versions = recorded.and_then(|text| serde_json::from_str(text).ok());
-        versions.unwrap_or_else(|| Self(Vec::from_iter(legacy::last_change(secret))))
+        versions.unwrap_or_else(|| Self(Vec::from_iter(last_change::read(secret))))
     }
 
     pub fn write_to(&self, secret: &mut ObjectMeta) {

@@ -1,4 +1,7 @@
 //! The `kafka.brokers.*` keys of `spec.config`, where the value of a file is `SECRET/KEY`.
+//!
+//! Stored resources may have the keys' former names, `kafka.sizes.*`, which a node rejects. Only
+//! this module knows them.
 
 use dmq_crd::DmqMetadataCluster;
 use dmq_settings::broker_connection::{self, Conflict, ListenerTls};
@@ -7,18 +10,36 @@ use k8s_openapi::api::core::v1::{
     KeyToPath, ProjectedVolumeSource, SecretProjection, Volume, VolumeMount, VolumeProjection,
 };
 
+use super::effective;
 use super::format::{is_domain, is_label_value};
 use super::volumes::{SECRET_MODE, mount_read_only};
+use crate::settings::Settings;
+use crate::version::{OLDEST_SUPPORTED, Release, release};
 
 /// It keeps its former name, because a change would restart the pods.
 const VOLUME: &str = "kafka-sizes";
 const DIR: &str = "/etc/dmq-kafka-sizes";
 
-/// Returns the node's settings, with the paths at which the files are mounted. They have their
-/// former names, which every release reads, so that upgrading the operator restarts no pod.
-pub(super) fn settings(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Setting, String)> {
-    given(cluster).map(|(setting, value)| {
-        let name = setting.former().unwrap_or(setting);
+/// The first release whose nodes reject the former names.
+const WITHOUT_FORMER_NAMES: Release = (0, 7, 0);
+
+/// Returns the node's settings, with the paths at which the files are mounted.
+///
+/// An image that is known to contain 0.6 gets the former names, as it did from that release's
+/// operator, so that upgrading only the operator restarts no pod. Every supported release reads the
+/// current ones.
+pub(super) fn settings<'a>(
+    cluster: &'a DmqMetadataCluster,
+    operator: &Settings,
+) -> impl Iterator<Item = (Setting, String)> + use<'a> {
+    let image = effective::version_of_image(cluster, operator).and_then(release);
+    let keeps_former_names =
+        image.is_some_and(|image| (OLDEST_SUPPORTED..WITHOUT_FORMER_NAMES).contains(&image));
+    given(cluster).map(move |(setting, value)| {
+        let name = setting
+            .former()
+            .filter(|_| keeps_former_names)
+            .unwrap_or(setting);
         if is_file(setting) {
             (name, format!("{DIR}/{}", file_name(setting)))
         } else {
@@ -109,9 +130,15 @@ fn conflicts(cluster: &DmqMetadataCluster) -> Vec<(Setting, String)> {
     found
 }
 
-/// Returns all settings that the keys may name.
-pub(super) fn all() -> impl Iterator<Item = &'static Setting> {
-    (table::SETTINGS.iter()).filter(|it| it.path.starts_with(broker_connection::PREFIX))
+/// Returns the setting that a key names, by its current or its former name.
+pub(super) fn find(key: &str) -> Option<&'static Setting> {
+    all()
+        .find(|setting| setting.path == key)
+        .or_else(|| Setting::formerly(key))
+}
+
+fn all() -> impl Iterator<Item = &'static Setting> {
+    (table::SETTINGS.iter()).filter(|setting| setting.path.starts_with(broker_connection::PREFIX))
 }
 
 fn given(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Setting, &str)> {
@@ -125,10 +152,11 @@ pub(crate) fn value(cluster: &DmqMetadataCluster, setting: Setting) -> Option<&s
 
 /// Returns the setting under its former name if `spec.config` has only that.
 fn as_written(cluster: &DmqMetadataCluster, setting: Setting) -> Setting {
-    let path = setting
-        .paths()
-        .find(|path| cluster.spec.config.contains_key(*path));
-    path.map_or(setting, |path| Setting { path, ..setting })
+    let is_set = |name: &Setting| cluster.spec.config.contains_key(name.path);
+    match setting.former() {
+        Some(former) if is_set(&former) && !is_set(&setting) => former,
+        _ => setting,
+    }
 }
 
 fn is_file(setting: Setting) -> bool {

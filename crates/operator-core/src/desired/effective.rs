@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use dmq_crd::{DmqMetadataCluster, Sidecar, StorageRequest, StoreKind, names};
 
 use crate::settings::Settings;
+use crate::version::release;
 
 /// Returns the store type. The API server requires exactly one; a resource that predates that rule
 /// gets the default here and is reported by [`super::validation`].
@@ -22,6 +23,22 @@ pub(super) fn storage(cluster: &DmqMetadataCluster) -> Option<&StorageRequest> {
 /// Returns the version that the nodes should run.
 pub fn version<'a>(cluster: &'a DmqMetadataCluster, settings: &'a Settings) -> &'a str {
     cluster.spec.version.as_deref().unwrap_or(&settings.version)
+}
+
+/// Returns the version in the image name: either `spec.version` or a tag that parses as a release.
+pub(crate) fn version_of_image<'a>(
+    cluster: &'a DmqMetadataCluster,
+    settings: &'a Settings,
+) -> Option<&'a str> {
+    let image = &cluster.spec.image;
+    match (&image.digest, &image.tag) {
+        (Some(_), _) => None,
+        (None, Some(tag)) => {
+            let tag = tag.trim_start_matches(['v', 'V']);
+            release(tag).map(|_| tag)
+        }
+        (None, None) => Some(version(cluster, settings)),
+    }
 }
 
 /// Returns the node image. A digest takes precedence over a tag, and a tag over the version.

@@ -56,7 +56,7 @@ impl<'a> Desired<'a> {
         settings.extend(factor.map(|factor| (table::KAFKA_INITIAL_REPLICATION_FACTOR, factor)));
         let given = spec_config::all().filter(|it| is_for_kafka(it.path));
         settings.extend(given.filter_map(|it| Some((*it, self.node_value(it)?))));
-        settings.extend(broker_connection::settings(self.cluster));
+        settings.extend(broker_connection::settings(self.cluster, self.settings));
         settings.retain(|(_, value)| !value.is_empty());
         settings.extend(self.tls_settings(TlsPort::Kafka));
         settings
@@ -143,7 +143,7 @@ fn secret_dir(volume: &str) -> String {
 }
 
 /// Whether a key of `spec.config` belongs to the listener. Such a key is passed in the environment,
-/// because an older release does not start if its file has a key that it does not know.
+/// because the previous release does not start if its file has a key that it does not know.
 pub(super) fn is_for_kafka(key: &str) -> bool {
     key.starts_with("kafka.")
 }

@@ -35,8 +35,8 @@ pub(super) const KAFKA: &str = "kafka";
 
 /// Environment variable that passes the pod's ordinal to the node.
 const POD_INDEX: &str = "DMQ_KRAFT_POD_INDEX";
-/// Environment variable that enables the [`CONTROLLER`] port. It cannot be a config file key,
-/// because earlier releases reject unknown keys but ignore unknown variables.
+/// Environment variable that enables the [`CONTROLLER`] port. Moving it to the config file would
+/// restart the pods of existing quorums.
 const CONTROLLER_PORT: &str = "DMQ_SERVER_CONTROLLER_PORT";
 /// Environment variable that holds the username for an external database.
 const STORE_USER: &str = "STORE_USER";

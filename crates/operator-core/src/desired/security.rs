@@ -106,7 +106,7 @@ impl Desired<'_> {
             let mut wanted = request(&name, spec, spec.authority_days);
             wanted["commonName"] = names::kafka_broker(self.name()).into();
             wanted["usages"] = json!(["digital signature", "client auth"]);
-            // Operators up to release 0.5.0 accept no other format.
+            // Changing the format would make cert-manager issue a new key.
             wanted["privateKey"]["encoding"] = "PKCS8".into();
             all.push(self.certificate(name, wanted));
         }

@@ -84,7 +84,7 @@ fn names(cluster: &DmqMetadataCluster, settings: &Settings, found: &mut Violatio
 
 fn images(cluster: &DmqMetadataCluster, settings: &Settings, found: &mut Violations) {
     let version = effective::version(cluster, settings);
-    let rule = "must be a version such as 0.1.0";
+    let rule = "must be a version such as 0.7.0";
     found.unless(is_version(version), "spec.version", version, rule);
     let image = effective::image(cluster, settings);
     let rule = "repository, tag and digest do not form a valid image name";
@@ -155,8 +155,8 @@ fn configuration(cluster: &DmqMetadataCluster, found: &mut Violations) {
             continue;
         }
         let setting = spec_config::all()
-            .chain(broker_connection::all())
-            .find(|setting| setting.paths().any(|path| path == key));
+            .find(|setting| setting.path == key)
+            .or_else(|| broker_connection::find(key));
         let rule = setting.map_or_else(
             || "this key is unknown or managed by the operator".to_owned(),
             |setting| format!("must be {}", setting.rule()),

@@ -66,23 +66,14 @@ fn target_stays_with_its_manager_and_otherwise_goes_to_the_oldest() {
 
 #[test]
 fn held_unconfirmed_or_empty_quorum_gets_no_changes() {
-    let healthy = KafkaResponse {
-        is_controller: true,
-        ..KafkaResponse::default()
-    };
+    let mut healthy = KafkaResponse::default();
+    healthy.is_controller = true;
     assert_eq!(obstacle(&healthy, 1), None);
     assert!(obstacle(&healthy, 0).is_some());
-    for kafka in [
-        KafkaResponse::default(),
-        KafkaResponse {
-            recovery_unconfirmed: true,
-            ..healthy.clone()
-        },
-        KafkaResponse {
-            held_brokers: vec![HeldBroker { id: 1, offset: 9 }],
-            ..healthy
-        },
-    ] {
+    let (mut unconfirmed, mut holding) = (healthy.clone(), healthy);
+    unconfirmed.recovery_unconfirmed = true;
+    holding.held_brokers = vec![HeldBroker { id: 1, offset: 9 }];
+    for kafka in [KafkaResponse::default(), unconfirmed, holding] {
         assert!(obstacle(&kafka, 1).is_some(), "{kafka:?}");
     }
     let mut suspended = cluster();

@@ -1,4 +1,4 @@
-//! Plans the certificates of the Kafka listener, and reports a quorum that cannot serve Kafka.
+//! Plans the certificates of the Kafka listener.
 //!
 //! A broker reads its key store and trust store only at startup, so its CA cannot be replaced the
 //! way [`super::rotation`] does it. Instead, every CA stays trusted until it expires, and the nodes
@@ -9,18 +9,13 @@
 use std::collections::BTreeSet;
 
 use dmq_crd::condition::BROKERS_ONLINE;
-use dmq_crd::{CertificateSource, FeatureLevelRaise, Reason, TlsPort};
+use dmq_crd::{CertificateSource, TlsPort};
 use jiff::Timestamp;
 
-use super::features;
 use super::rotation::{Rotation, is_due, is_urgent, urgent_time};
 use super::types::SecretChange;
-use super::view::View;
 use crate::brokers::EarlierVersions;
-use crate::observed::{Bundle, Certificate, KafkaSecrets, Observed, PortSecrets, Problem, Source};
-
-/// The lowest feature level at which a quorum serves Kafka.
-const LEVEL: u32 = 6;
+use crate::observed::{Bundle, Certificate, KafkaSecrets, Observed, PortSecrets, Source};
 
 /// Returns the next step for the listener's Secrets. A CA is written to the nodes' Secret before
 /// brokers get a certificate from it, but nothing confirms that the nodes have loaded it.
@@ -154,30 +149,4 @@ pub(super) fn may_have_earlier_files(observed: &Observed, ordinal: i32) -> bool 
     let refreshed = security.notified_at.get(&ordinal).copied().max(created);
     let pod = security.pods.get(&ordinal);
     pod.is_some_and(|pod| pod.has_kafka_tls()) && refreshed < security.kafka.mounted_at
-}
-
-/// Reports that the quorum will not serve Kafka until the user acts. The pods still run, because
-/// older releases ignore the listener's settings.
-pub(super) fn unsupported(view: &View<'_>) -> Option<Problem> {
-    let observed = view.observed;
-    let leader = observed.leader.as_ref()?;
-    let is_applied = observed.stateful_set.as_ref()?.applied;
-    if view.spec().kafka.is_none() || !is_applied || view.updated_pods() != view.size.pods {
-        return None;
-    }
-    let message = if leader.features.as_ref()?.supported_max < LEVEL {
-        "spec.kafka has no effect, because the running release has no Kafka listener. Upgrade the \
-         quorum"
-            .to_owned()
-    } else {
-        let level = features::behind(leader)?.feature_level;
-        if level >= LEVEL || view.strategy().feature_level != FeatureLevelRaise::Manual {
-            return None;
-        }
-        format!(
-            "spec.kafka requires feature level {LEVEL}, but the active level is {level}. Set \
-             spec.updateStrategy.featureLevel to Automatic to raise it, which rules out a rollback"
-        )
-    };
-    Some(Problem::new(Reason::InvalidSpec, message))
 }

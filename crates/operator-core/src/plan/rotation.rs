@@ -117,10 +117,9 @@ pub(super) fn is_prepared(observed: &Observed, port: TlsPort, secrets: &PortSecr
 }
 
 /// Returns the TLS state that a pod's node has loaded for a port. Returns `None` if the node did
-/// not respond or its release does not support TLS, and for the Kafka listener, which nodes do not
-/// report.
+/// not respond, and for the Kafka listener, which nodes do not report.
 pub(super) fn loaded(observed: &Observed, ordinal: i32, port: TlsPort) -> Option<&TlsResponse> {
-    let security = observed.members.get(&ordinal)?.quorum.security.as_ref()?;
+    let security = &observed.members.get(&ordinal)?.quorum.security;
     match port {
         TlsPort::Peers => Some(&security.peers),
         TlsPort::Clients => Some(&security.server),

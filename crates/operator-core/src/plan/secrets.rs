@@ -2,13 +2,13 @@
 //! these steps restarts a pod, so they can run during any operation.
 
 use dmq_api::rest::security::TlsMode;
-use dmq_crd::{CertificateSource, Reason, TlsPort, names};
+use dmq_crd::{Reason, TlsPort, names};
 use jiff::SignedDuration;
 
 use super::builder::PlanBuilder;
 use super::kafka;
 use super::rotation::{Rotation, is_current, is_prepared, is_reissue_due, loaded, rotation};
-use super::security_mode::{pod_without_tls, protection, wanted};
+use super::security_mode::{protection, wanted};
 use super::types::{Action, Requeue, SecretChange};
 use super::view::View;
 use crate::observed::{AccountSecrets, CreateOnce, Observed, Problem, Security};
@@ -98,12 +98,6 @@ pub(super) fn report(view: &View<'_>, plan: &mut PlanBuilder) {
         let message = format!("{why}. The nodes keep using the previous accounts");
         plan.reject(Problem::new(Reason::AccountsUnusable, message));
     }
-    for problem in [unsupported(view), kafka::unsupported(view)]
-        .into_iter()
-        .flatten()
-    {
-        plan.reject(problem);
-    }
     if let Some(problem) = missing_prerequisite(observed) {
         plan.wait_then_stall(view, problem);
     } else if protection(observed) != wanted(observed) {
@@ -114,26 +108,6 @@ pub(super) fn report(view: &View<'_>, plan: &mut PlanBuilder) {
         return;
     }
     plan.requeue_by(Requeue::Soon);
-}
-
-/// Reports that the spec requests TLS although the running release does not support it and no
-/// upgrade is in progress.
-fn unsupported(view: &View<'_>) -> Option<Problem> {
-    let is_requested = |port: &TlsPort| {
-        port.certificates(view.spec())
-            .is_some_and(|spec| spec.mode != CertificateSource::Disabled)
-    };
-    let port = [TlsPort::Peers, TlsPort::Clients]
-        .into_iter()
-        .find(is_requested)?;
-    let ordinal =
-        pod_without_tls(view.observed).filter(|_| view.updated_pods() == view.size.pods)?;
-    let message = format!(
-        "the release running in pod {} does not support TLS. Upgrade the quorum, or set \
-         spec.tls.{port}.mode to Disabled",
-        view.pod_name(ordinal)
-    );
-    Some(Problem::new(Reason::CertificateUnusable, message))
 }
 
 /// Whether the spec, the identity and the running quorum agree on the cluster ID. Certificates
@@ -222,7 +196,7 @@ fn has_earlier_files(observed: &Observed, ordinal: i32) -> bool {
         both.is_some_and(|(loaded, mounted)| !is_current(loaded, mounted))
     });
     let member = observed.members.get(&ordinal);
-    let accounts = member.and_then(|member| member.quorum.security.as_ref()?.accounts.as_ref());
+    let accounts = member.and_then(|member| member.quorum.security.accounts.as_ref());
     let mounted = security
         .accounts
         .as_ref()

@@ -7,12 +7,8 @@ use dmq_crd::condition::CERTIFICATES_VALID;
 use dmq_crd::{CertificateSource, Certificates, TlsPort};
 
 use super::rotation::is_prepared;
-use super::upgrade;
 use super::view::View;
 use crate::observed::{Observed, Protection};
-
-/// The first release that supports TLS.
-const FIRST_WITH_TLS: (u64, u64, u64) = (0, 1, 0);
 
 /// Returns the security settings that the pod template should have now.
 pub fn protection(observed: &Observed) -> Protection {
@@ -47,12 +43,6 @@ pub fn certificates(observed: &Observed, port: TlsPort) -> Option<Certificates> 
     (has_tls || spec.mode != CertificateSource::Disabled).then_some(spec)
 }
 
-/// Finds a pod whose release does not support TLS.
-pub fn pod_without_tls(observed: &Observed) -> Option<i32> {
-    let mut members = observed.members.iter();
-    members.find_map(|(ordinal, member)| member.quorum.security.is_none().then_some(*ordinal))
-}
-
 /// Returns the security settings that the quorum should converge to.
 pub(super) fn wanted(observed: &Observed) -> Protection {
     let spec = &observed.cluster.spec;
@@ -60,10 +50,6 @@ pub(super) fn wanted(observed: &Observed) -> Protection {
     let mode = |port| match observed.security.ports.get(&port) {
         None => current_mode(observed, port),
         Some(secrets) if secrets.spec.mode == CertificateSource::Disabled => Disabled,
-        // Nodes of the next release must be able to connect to these nodes.
-        Some(_) if pod_without_tls(observed).is_some() => {
-            current_mode(observed, port).min(Permissive)
-        }
         Some(_) if port == TlsPort::Clients && accepts_both => Permissive,
         Some(_) => Required,
     };
@@ -83,10 +69,9 @@ fn starts_with_tls(observed: &Observed) -> bool {
         return false;
     }
     let view = View::new(observed);
-    let release = upgrade::release_of_name(&view).and_then(upgrade::release);
     let status = observed.cluster.status.as_ref();
     let had_tls = status.is_some_and(|status| status.condition(CERTIFICATES_VALID).is_some());
-    release.is_none_or(|release| release >= FIRST_WITH_TLS) && (had_tls || !view.had_leader())
+    had_tls || !view.had_leader()
 }
 
 fn next_mode(observed: &Observed, port: TlsPort) -> TlsMode {
@@ -136,7 +121,7 @@ fn all_pods_accept(observed: &Observed, port: TlsPort, mode: TlsMode) -> bool {
         set.target_revision().is_some()
             && (0..set.replicas).all(|ordinal| pods.contains_key(&ordinal))
     });
-    // Only a node's own response proves that it supports TLS.
+    // Only a node's own response proves that it has loaded its certificate.
     let is_known = |ordinal| mode == Disabled || observed.members.contains_key(ordinal);
     is_complete
         && pods

@@ -10,9 +10,32 @@ use super::view::View;
 use super::{approval, features};
 use crate::desired;
 use crate::observed::{Leader, Member, Problem};
+use crate::version::{OLDEST_SUPPORTED, Release, release};
 
-/// `major.minor.patch`.
-type Release = (u64, u64, u64);
+/// Reports a quorum that runs, or would run, a release that this operator does not manage. Its
+/// plans rely on what newer nodes report, and the current release rejects such nodes as peers.
+pub(super) fn unsupported(view: &View<'_>) -> Option<Problem> {
+    let (major, minor, patch) = OLDEST_SUPPORTED;
+    let oldest = format!("{major}.{minor}.{patch}");
+    let message = match running(view) {
+        Some((found, running)) if found < OLDEST_SUPPORTED => format!(
+            "the members run version {running}, but this operator requires {oldest} or later, so \
+             it leaves the pods unchanged. Install operator {oldest}, upgrade the quorum to \
+             {oldest} one minor release at a time, and then upgrade the operator again"
+        ),
+        _ => {
+            let wanted = wanted(view).filter(|_| !is_unsafe_allowed(view))?;
+            if release(wanted)? >= OLDEST_SUPPORTED {
+                return None;
+            }
+            format!(
+                "cannot run version {wanted}: this operator requires {oldest} or later. Change \
+                 spec.version or spec.image.tag"
+            )
+        }
+    };
+    Some(Problem::new(Reason::UpgradeRejected, message))
+}
 
 /// Returns why the requested version is rejected, if it is. The comparison uses the lowest running
 /// version, so that an unfinished rolling update can be reverted.
@@ -83,18 +106,8 @@ fn wanted<'a>(view: &View<'a>) -> Option<&'a str> {
     tagged.or_else(|| Some(desired::version(cluster, settings)))
 }
 
-/// Returns the release in the image name: either `spec.version` or a tag that parses as a release.
-pub(super) fn release_of_name<'a>(view: &View<'a>) -> Option<&'a str> {
-    let observed = view.observed;
-    let image = &observed.cluster.spec.image;
-    match (&image.digest, &image.tag) {
-        (Some(_), _) => None,
-        (None, Some(tag)) => {
-            let tag = tag.trim_start_matches(['v', 'V']);
-            release(tag).map(|_| tag)
-        }
-        (None, None) => Some(desired::version(&observed.cluster, &observed.settings)),
-    }
+fn release_of_name<'a>(view: &View<'a>) -> Option<&'a str> {
+    desired::version_of_image(&view.observed.cluster, &view.observed.settings)
 }
 
 /// Returns the rule that this version change violates, if any. `levels` holds the active feature
@@ -158,14 +171,6 @@ fn lowest<'a>(members: impl Iterator<Item = &'a Member>) -> Option<(Release, Str
     versions.min()
 }
 
-/// Parses `major.minor.patch`, ignoring any pre-release or build suffix.
-pub fn release(version: &str) -> Option<Release> {
-    let numbers = version.split(['-', '+']).next()?;
-    let mut parts = numbers.split('.').map(|part| part.parse::<u64>().ok());
-    let release = (parts.next()??, parts.next()??, parts.next()??);
-    parts.next().is_none().then_some(release)
-}
-
 #[cfg(test)]
 mod tests {
     use super::{FeaturesResponse, broken_rule, release};
@@ -226,12 +231,5 @@ mod tests {
         assert!(!allowed("0.1.0", "0.3.0"));
         assert!(!allowed("0.1.0", "1.1.0"));
         assert!(!allowed("1.0.0", "3.0.0"));
-    }
-
-    #[test]
-    fn malformed_versions_do_not_parse() {
-        for text in ["", "1", "1.2", "1.2.3.4", "a.b.c", "latest"] {
-            assert_eq!(release(text), None, "{text}");
-        }
     }
 }

@@ -96,21 +96,13 @@ pub fn finding_events(last: Option<&Status>, health: &BrokerHealth) -> Vec<Event
             _ => return None,
         };
         // The rest of the message has counts and advice, which change within a stage.
-        let summary = tidy(summary(finding));
+        let summary = tidy(&finding.summary);
         let is_new = now.message.contains(&summary)
             && before.is_none_or(|it| !it.message.contains(&summary));
         is_new.then(|| EventNote::warning(Reason::from(reason), &tidy(&finding.message)))
     };
     let findings = health.problems.iter().chain(&health.warnings);
     findings.filter_map(event).collect()
-}
-
-fn summary(finding: &BrokerProblem) -> &str {
-    if finding.summary.is_empty() {
-        // An older release reports only the message, in which a semicolon ends the summary.
-        return finding.message.split(';').next().unwrap_or_default();
-    }
-    &finding.summary
 }
 
 #[cfg(test)]
@@ -153,9 +145,6 @@ mod tests {
             assert_eq!(events[0].reason.as_str(), format!("{kind:?}"));
             let before = stored(&health);
             health.problems[0].message += "; partitions that still depend on it: 2";
-            assert!(finding_events(Some(&before), &health).is_empty());
-            // Older nodes report no summary.
-            health.problems[0].summary.clear();
             assert!(finding_events(Some(&before), &health).is_empty());
             assert_eq!(finding_events(None, &health).len(), 1);
         }
@@ -205,11 +194,6 @@ mod tests {
             next.problems.push(kind.finding(message, ""));
             assert_eq!(directory_event(Some(&status), &next).is_some(), is_new);
         }
-        // Older nodes report no kind.
-        let old = json!([{"message": "/b is offline", "command": "", "isCritical": false}]);
-        health.problems = serde_json::from_value(old).unwrap();
-        assert!(directory_event(None, &health).is_some());
-        assert_eq!(directory_event(Some(&status), &health), None);
     }
 
     #[test]

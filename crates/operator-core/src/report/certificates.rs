@@ -6,9 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::condition_rules::Verdict;
 use crate::observed::{Observed, PortSecrets};
-use crate::plan::{
-    Rotation, broker_restart_deadline, pod_without_tls, reissue_time, renewal_time, rotation,
-};
+use crate::plan::{Rotation, broker_restart_deadline, reissue_time, renewal_time, rotation};
 
 /// How far ahead to warn about an expiring certificate that the operator cannot renew.
 const WARNING: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -161,15 +159,6 @@ fn broker_state(observed: &Observed) -> Option<(PortState, String)> {
 /// waiting for.
 fn source(observed: &Observed, port: TlsPort, secrets: &PortSecrets) -> (PortState, String) {
     let name = observed.cluster.instance();
-    if let Some(ordinal) = pod_without_tls(observed) {
-        return (
-            PortState::Unusable,
-            format!(
-                " Pod {} runs a version that does not support TLS.",
-                names::pod(name, ordinal)
-            ),
-        );
-    }
     // The Secret may still hold a usable certificate that was issued for an earlier spec.
     if let Some(unissued) = &secrets.unissued {
         if unissued.since.duration_until(observed.now) < ISSUANCE {

@@ -8,6 +8,7 @@ use super::members;
 use crate::desired;
 use crate::observed::{CreateOnce, Observed, Pod};
 use crate::plan::{self, Plan, Stage};
+use crate::version::release;
 
 /// The inputs to the status, with helpers for the values derived from them.
 pub(super) struct Inputs<'a> {
@@ -177,7 +178,7 @@ impl<'a> Inputs<'a> {
     pub(super) fn version(&self) -> Option<String> {
         let members = self.members.iter();
         let versions = members.filter_map(|member| member.version.as_deref());
-        let lowest = versions.min_by_key(|version| (plan::release(version), *version));
+        let lowest = versions.min_by_key(|version| (release(version), *version));
         lowest.map(str::to_owned)
     }
 

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use dmq_api::files::tokens::TokenFile;
 use dmq_crd::DmqMetadataCluster;
 use dmq_crd::names::{self, key};
+use dmq_files::tokens::TokenFile;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 

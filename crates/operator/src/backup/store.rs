@@ -7,9 +7,9 @@
 
 use std::panic::AssertUnwindSafe;
 
-use dmq_api::files::text;
 use dmq_crd::DmqMetadataBackup;
 use dmq_crd::backup::{Azure, Destination, DestinationKind, Gcs, S3};
+use dmq_files::text;
 use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, ResourceExt as _};

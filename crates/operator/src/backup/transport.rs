@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use dmq_api::certificates::explain;
 use dmq_api::crypto;
-use dmq_api::rest::security::clean_pem;
+use dmq_files::pem::clean_pem;
 use http::header::AUTHORIZATION;
 use http::{Method, StatusCode};
 use http_body_util::BodyExt as _;

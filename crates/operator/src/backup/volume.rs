@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use digest_io::IoWrapper;
 use dmq_api::client::{Client, ClientError, SnapshotDownload, SnapshotHead, trusting};
-use dmq_api::files::tokens::TokenFile;
+use dmq_files::tokens::TokenFile;
 use sha2::{Digest as _, Sha256};
 
 use super::files::{SavedFile, earlier_on_volume};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use dmq_api::certificates::check_pair;
 use dmq_api::crypto;
-use dmq_api::rest::security::clean_pem;
 use dmq_crd::names::key;
+use dmq_files::pem::clean_pem;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use pkcs8::PrivateKeyInfoRef;

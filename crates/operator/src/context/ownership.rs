@@ -5,8 +5,6 @@
 //! If two operators race, the API server rejects one write. Other operators ignore the resource
 //! while that Lease is being renewed, and one of them takes over when renewals stop.
 
-mod legacy;
-
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -25,17 +23,9 @@ const GRACE: Duration = Duration::from_secs(30);
 /// Tracks which operator is known to manage each custom resource.
 #[derive(Debug, Default)]
 pub(crate) struct Ownership {
-    objects: Mutex<HashMap<Key, Manager>>,
+    /// The other operator that each resource was last seen to name.
+    others: Mutex<HashMap<Key, String>>,
     leases: Mutex<HashMap<String, LeaseVersion>>,
-}
-
-/// The operator that manages a custom resource.
-#[derive(Clone, Debug, PartialEq)]
-enum Manager {
-    /// This operator. Holds the resource's UID.
-    This(Option<String>),
-    /// Another operator, with its name and the time it was observed.
-    Other(String, Instant),
 }
 
 /// The latest version of a Lease and when this operator first saw it. The Lease's own timestamps
@@ -69,7 +59,8 @@ impl Ownership {
         let named = status.and_then(|status| status.operator.as_deref());
         let now = Instant::now();
         let Some(name) = named.filter(|name| *name != release) else {
-            return Ok(self.earlier_version(key, cluster.uid(), named.is_some(), now));
+            self.forget(key);
+            return Ok(None);
         };
         let Some((namespace, lease)) = name.split_once('/') else {
             return Ok(None);
@@ -79,21 +70,20 @@ impl Ownership {
         let found = found.doing(format!("reading Lease {name} of the managing operator"))?;
         Ok(self
             .is_renewed(name, found.as_ref(), now)
-            .then(|| self.record_other(key, name, now)))
+            .then(|| self.record_other(key, name)))
     }
 
     pub(super) fn forget(&self, key: &Key) {
-        let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
-        objects.remove(key);
+        let mut others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
+        others.remove(key);
     }
 
-    fn record_other(&self, key: &Key, name: &str, now: Instant) -> OtherOperator {
-        let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = objects.insert(key.clone(), Manager::Other(name.to_owned(), now));
-        let is_known = matches!(before, Some(Manager::Other(known, _)) if known == name);
+    fn record_other(&self, key: &Key, name: &str) -> OtherOperator {
+        let mut others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = others.insert(key.clone(), name.to_owned());
         OtherOperator {
             name: name.to_owned(),
-            is_new: !is_known,
+            is_new: before.as_deref() != Some(name),
         }
     }
 

@@ -208,7 +208,7 @@ async fn preview(
             message,
         )));
     };
-    let plan = writer.client.plan_moves(&request.plan).await;
+    let plan = writer.client.plan(&request.plan).await;
     let plan = plan.map_err(|error| writer.verdict(&error))?.body;
     Ok(topics::job_request(request.clone(), plan).inspect(|_| permit.forget()))
 }

@@ -4,10 +4,10 @@ mod properties;
 
 use std::collections::{BTreeMap, HashMap};
 
-use dmq_api::files::text;
 use dmq_api::rest::scram;
 use dmq_crd::names::{self, FIELD_MANAGER, annotation, key, label};
 use dmq_crd::{DmqMetadataCluster, DmqUser};
+use dmq_files::text;
 use dmq_operator_core::entities::{Verdict, reason};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;

@@ -198,12 +198,8 @@ async fn set_password(
     let credentials = user.credentials.iter();
     let (own, others): (Vec<_>, Vec<_>) =
         credentials.partition(|it| login.is_some() && it.mechanism == SHA_512);
-    let stored = own.first().map(|it| it.salt_digest.as_ref());
-    if stored == Some(None) {
-        let message = "The quorum's nodes need version 0.6.0 to compare passwords";
-        return Err(Verdict::reconciling(reason::QUORUM_UNAVAILABLE, message));
-    }
-    let changed = login.filter(|it| stored.flatten() != Some(&scram::salt_digest(&it.salt)));
+    let stored = own.first().map(|credential| &credential.salt_digest);
+    let changed = login.filter(|login| stored != Some(&scram::salt_digest(&login.salt)));
     if changed.is_none() && others.is_empty() {
         return Ok(());
     }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use dmq_api::accounts::{self, Account};
 use dmq_api::rest::security::fingerprint;
 use dmq_crd::names::{self, annotation, key};
 use dmq_crd::{Auth, CertificateSource, Certificates, TlsPort};
+use dmq_files::accounts::{self, Account};
 use futures::future::try_join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::StatefulSet;

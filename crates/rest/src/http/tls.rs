@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use dmq_api::accounts::certificate_name;
 use dmq_api::status::Code;
+use dmq_files::accounts::certificate_name;
 use dmq_runtime::identity::NodeIdentity;
 use dmq_runtime::net::tls::{HANDSHAKE, nodes_named};
 use dmq_runtime::tls::HttpTls;

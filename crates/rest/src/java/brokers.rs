@@ -18,7 +18,7 @@ use serde_json::json;
 use super::files::StorageService;
 use super::{Java, updates};
 use crate::error::ApiError;
-use crate::extract::{Params, Path, Write};
+use crate::extract::{LOCAL, Params, Path, Write};
 use crate::http::respond;
 use crate::routes::brokers::{BrokerPath, register_broker};
 use crate::routes::{cluster, confirm, controller, convert};
@@ -42,7 +42,14 @@ pub(super) async fn get_cluster(
     State(handle): State<Handle>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    cluster::document(&handle, &headers, &ClusterQuery::default(), updates::leader).await
+    cluster::document(
+        &handle,
+        &headers,
+        LOCAL,
+        &ClusterQuery::default(),
+        updates::leader,
+    )
+    .await
 }
 
 /// Handles `POST /brokers`.

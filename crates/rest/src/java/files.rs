@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use dmq_api::files::{text, yaml};
+use dmq_files::{text, yaml};
 use dmq_metadata::Host;
 use dmq_runtime::config::{authority, file_watcher};
 use dmq_settings::Setting;

@@ -21,7 +21,7 @@ use super::Java;
 use super::error::JavaError;
 use super::login::admit;
 use crate::error::{ApiError, required};
-use crate::extract::{Json, Path, read_request};
+use crate::extract::{Json, LOCAL, Path};
 use crate::http::respond;
 use crate::routes::submit::submit;
 use crate::routes::topics::{find, to_create};
@@ -178,7 +178,7 @@ pub(super) async fn admitted_view(
     headers: &HeaderMap,
 ) -> Result<Arc<View>, ApiError> {
     admit(java, headers, &[])?;
-    Ok(handle.read(read_request(None, None, None)?).await?)
+    Ok(handle.read(LOCAL).await?)
 }
 
 /// Builds a write for `principal` with the same defaults as the native endpoints.

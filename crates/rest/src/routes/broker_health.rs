@@ -16,7 +16,7 @@ use utoipa_axum::routes;
 use super::jobs;
 use super::summary::scan;
 use crate::error::ApiError;
-use crate::extract::{Params, freshness};
+use crate::extract::Read;
 use crate::openapi::{ReadErrors, ValidationFailed};
 use crate::state::{App, Routes};
 
@@ -32,9 +32,9 @@ pub(crate) fn routes() -> Vec<Routes> {
 )]
 async fn get_broker_health(
     State(app): State<App>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let request = freshness(&query)?;
+    let request = freshness;
     let is_linearizable = request.linearizable;
     let view = app.handle.read(request).await?;
     let untested = test_rights(&app, &view.image, is_linearizable).await;

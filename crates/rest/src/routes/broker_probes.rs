@@ -11,7 +11,6 @@ use dmq_api::rest::broker_health::{
     BrokerPostRestart, BrokerPostRestartQuery, BrokerPreRestart, BrokerPreRestartQuery,
     NAMED_PARTITIONS_MAX,
 };
-use dmq_api::rest::query::Consistency;
 use dmq_health::lowering_warnings;
 use dmq_metadata::kafka::HoldCause;
 use dmq_metadata::{BrokerId, Image, Partition, Rejection, RejectionCode, StopImpact, min_isr};
@@ -23,7 +22,7 @@ use utoipa_axum::routes;
 use super::brokers::{BrokerPath, check_broker_id};
 use super::summary::on_scan_thread;
 use crate::error::ApiError;
-use crate::extract::{Params, Path, read_request};
+use crate::extract::{LINEARIZABLE, Params, Path};
 use crate::http::respond;
 use crate::openapi::{ReadErrors, ValidationFailed};
 use crate::state::Routes;
@@ -91,8 +90,7 @@ async fn wait<T: Serialize + Send + 'static>(
     }
     let deadline = Instant::now() + Duration::from_millis(wait_ms);
     loop {
-        let read = read_request(Some(Consistency::Linearizable), None, None)?;
-        let view = handle.read(read).await?;
+        let view = handle.read(LINEARIZABLE).await?;
         let scanned = Arc::clone(&view);
         let result = on_scan_thread(move || probe(&scanned.image)).await??;
         let left = deadline.saturating_duration_since(Instant::now());

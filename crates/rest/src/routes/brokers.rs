@@ -25,7 +25,7 @@ use super::convert;
 use super::submit::submit;
 use crate::auth::Caller;
 use crate::error::{ApiError, required};
-use crate::extract::{Json, NoBody, Params, Path, Write, freshness};
+use crate::extract::{Json, NoBody, Path, Read, Write};
 use crate::http::respond;
 use crate::openapi::{IdempotencyKey, ReadErrors, ValidationFailed, WriteErrors};
 use crate::state::{App, Routes};
@@ -185,9 +185,9 @@ async fn allocate_producer_ids(
 )]
 pub(crate) async fn list_brokers(
     State(handle): State<Handle>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let view = handle.read(freshness(&query)?).await?;
+    let view = handle.read(freshness).await?;
     let brokers: Vec<BrokerResponse> = view
         .image
         .brokers()
@@ -209,9 +209,9 @@ pub(crate) async fn list_brokers(
 pub(super) async fn get_broker(
     State(handle): State<Handle>,
     Path(path): Path<BrokerPath>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let view = handle.read(freshness(&query)?).await?;
+    let view = handle.read(freshness).await?;
     match view.image.broker(BrokerId(path.id)) {
         Some(broker) => respond::viewed(&view, &convert::broker(broker)),
         None => Err(unknown_broker(path.id).not_found_in(&view, &handle)),

@@ -12,6 +12,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::changes::{ChangeEvent, ChangesQuery, EventKind, StateQuery};
+use dmq_api::rest::query::ReadQuery;
 use dmq_api::status::Code;
 use dmq_metadata::LogIndex;
 use dmq_replica::View;
@@ -25,7 +26,7 @@ use self::cursor::{Cursor, Format, compacted};
 use self::filter::Filter;
 use self::history::{CONFIRM_TIMEOUT, History, Position, locate};
 use crate::error::ApiError;
-use crate::extract::{Params, read_request};
+use crate::extract::{LOCAL, Params, Read};
 use crate::http::respond;
 use crate::http::streaming::{self, ChunkWriter, Disconnected, around};
 use crate::openapi::ReadErrors;
@@ -60,7 +61,7 @@ async fn get_changes(
 ) -> Result<Response, ApiError> {
     let filter = Filter::new(query.kinds.as_deref(), query.topic.as_deref(), query.prefix)?;
     let resumed = last_event(&headers)?.map(|index| index.saturating_add(1));
-    let mut last = app.handle.read(read_request(None, None, None)?).await?.last;
+    let mut last = app.handle.read(LOCAL).await?.last;
     let from = resumed
         .or(query.from)
         .map_or(last.index.next(), |from| LogIndex(from.max(1)));
@@ -131,22 +132,16 @@ fn last_event(headers: &HeaderMap) -> Result<Option<u64>, ApiError> {
 /// To stay up to date, follow the change stream from the next index.
 #[utoipa::path(
     get, path = "/snapshot", tag = "changes", operation_id = "getSnapshot",
-    params(StateQuery),
+    params(ReadQuery, StateQuery),
     responses((status = 200, description = "A single event of type `snapshot`", body = ChangeEvent), ReadErrors)
 )]
 async fn get_snapshot(
     State(handle): State<Handle>,
     headers: HeaderMap,
-    Params(query): Params<StateQuery>,
+    Read { freshness, query }: Read<StateQuery>,
 ) -> Result<Response, ApiError> {
     let filter = Filter::new(query.kinds.as_deref(), query.topic.as_deref(), query.prefix)?;
-    let view = handle
-        .read(read_request(
-            query.consistency,
-            query.min_index,
-            query.timeout_ms,
-        )?)
-        .await?;
+    let view = handle.read(freshness).await?;
     let last = view.last;
     let history = History::of(&handle);
     let event = history.event(EventKind::Snapshot, last.index);

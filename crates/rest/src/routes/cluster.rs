@@ -9,9 +9,9 @@ use dmq_api::rest::controller::{
     ClusterBroker, ClusterPartition, ClusterResponse, ClusterTopic, ClusterTopicConfig,
     CompactClusterResponse, ControllerInfo, MetadataNode, ReplicaBroker,
 };
-use dmq_api::rest::query::ClusterQuery;
+use dmq_api::rest::query::{ClusterQuery, ReadQuery};
 use dmq_metadata::{Broker, BrokerId, Image, MemberId, Partition, Topic};
-use dmq_replica::View;
+use dmq_replica::{ReadRequest, View};
 use dmq_runtime::handle::Handle;
 use dmq_runtime::status::{PublishedStatus, has_confirmed, last_contact};
 use http::HeaderMap;
@@ -20,7 +20,7 @@ use utoipa_axum::routes;
 
 use super::convert;
 use crate::error::ApiError;
-use crate::extract::{Params, read_request};
+use crate::extract::Read;
 use crate::http::respond;
 use crate::http::streaming::{self, ChunkWriter, Disconnected, around, around_text};
 use crate::openapi::FullOrCompact;
@@ -39,7 +39,7 @@ const HEALTHY_WITHIN_MS: u128 = 10_000;
 /// if the transfer is interrupted.
 #[utoipa::path(
     get, path = "/cluster", tag = "cluster", operation_id = "getCluster",
-    params(ClusterQuery),
+    params(ReadQuery, ClusterQuery),
     responses(
         (status = 200, description = "The cluster metadata, as a `CompactClusterResponse` if `compact` is set", body = inline(FullOrCompact)),
         (status = 503, description = "This node has not caught up yet, or too many of these requests are in progress. \
@@ -50,9 +50,9 @@ const HEALTHY_WITHIN_MS: u128 = 10_000;
 async fn get_cluster(
     State(handle): State<Handle>,
     headers: HeaderMap,
-    Params(query): Params<ClusterQuery>,
+    Read { freshness, query }: Read<ClusterQuery>,
 ) -> Result<Response, ApiError> {
-    document(&handle, &headers, &query, convert::named_leader).await
+    document(&handle, &headers, freshness, &query, convert::named_leader).await
 }
 
 /// Chooses which broker to report as a partition's leader.
@@ -62,11 +62,11 @@ type NameLeader = fn(&Partition) -> Option<BrokerId>;
 pub(crate) async fn document(
     handle: &Handle,
     headers: &HeaderMap,
+    freshness: ReadRequest,
     query: &ClusterQuery,
     leader: NameLeader,
 ) -> Result<Response, ApiError> {
-    let read = read_request(query.consistency, query.min_index, query.timeout_ms)?;
-    let view = handle.read(read).await?;
+    let view = handle.read(freshness).await?;
     let (index, term) = (view.last.index, view.last.term);
     let response = if query.compact == Some(true) {
         streaming::json(headers, |pieces| write_compact(pieces, view))

@@ -11,7 +11,7 @@ use utoipa_axum::routes;
 use super::summary::on_scan_thread;
 use super::{broker_health, jobs};
 use crate::error::ApiError;
-use crate::extract::{Params, freshness};
+use crate::extract::Read;
 use crate::http::respond;
 use crate::openapi::{ReadErrors, ValidationFailed};
 use crate::state::{App, Routes};
@@ -31,9 +31,9 @@ pub(crate) fn routes() -> Vec<Routes> {
 )]
 async fn get_health(
     State(app): State<App>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let request = freshness(&query)?;
+    let request = freshness;
     let is_linearizable = request.linearizable;
     let (brokers, notes) = match app.handle.read(request).await.map_err(ApiError::from) {
         Ok(view) => {

@@ -12,6 +12,7 @@ use dmq_metadata::{
     AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, DescribedConfig, Image,
     Rejection, Reply, Scope,
 };
+use dmq_replica::ReadRequest;
 use dmq_runtime::handle::Handle;
 use serde::Deserialize;
 use utoipa_axum::routes;
@@ -19,7 +20,7 @@ use utoipa_axum::routes;
 use super::submit::submit_or_dry_run;
 use super::topics::{find, topic_ref};
 use crate::error::ApiError;
-use crate::extract::{Params, Path, Write, freshness};
+use crate::extract::{Path, Read, Write};
 use crate::http::respond;
 use crate::openapi::{AuthErrors, IdempotencyKey, ReadErrors, WriteErrors};
 use crate::state::{App, Routes};
@@ -69,9 +70,9 @@ struct UserPath {
 async fn get_configs(
     State(handle): State<Handle>,
     Path(path): Path<ResourcePath>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    describe(&handle, &path.resource()?, &query).await
+    describe(&handle, &path.resource()?, freshness).await
 }
 
 /// Alters the configs of a topic, broker, Kafka group or client metrics subscription.
@@ -104,9 +105,9 @@ async fn alter_configs(
 async fn get_user_configs(
     State(handle): State<Handle>,
     Path(path): Path<UserPath>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    describe(&handle, &scope("users", &path.name)?, &query).await
+    describe(&handle, &scope("users", &path.name)?, freshness).await
 }
 
 /// Sets or deletes a user's quota.
@@ -202,9 +203,9 @@ pub(super) fn to_alter(resource: ConfigResource, body: &AlterConfigsRequest) -> 
 async fn describe(
     handle: &Handle,
     resource: &ConfigResource,
-    query: &ReadQuery,
+    freshness: ReadRequest,
 ) -> Result<Response, ApiError> {
-    let view = handle.read(freshness(query)?).await?;
+    let view = handle.read(freshness).await?;
     let image = &view.image;
     let (own, described) = match resource {
         ConfigResource::Topic(topic) => {

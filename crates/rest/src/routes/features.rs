@@ -13,7 +13,7 @@ use utoipa_axum::routes;
 
 use super::submit::submit_or_dry_run;
 use crate::error::{ApiError, required};
-use crate::extract::{Params, Write, freshness, timeout};
+use crate::extract::{Params, Read, Write, timeout};
 use crate::http::respond;
 use crate::openapi::{AuthErrors, IdempotencyKey, ReadErrors, WriteErrors};
 use crate::state::{App, Routes};
@@ -35,9 +35,9 @@ const FEATURES: &str = "/features";
 )]
 pub(super) async fn get_features(
     State(handle): State<Handle>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let view = handle.read(freshness(&query)?).await?;
+    let view = handle.read(freshness).await?;
     respond::viewed(&view, &features(&view.image))
 }
 

@@ -7,6 +7,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::history::{ChangedConfig, ClusterEvent, HistoryPage, HistoryQuery};
+use dmq_api::rest::query::ReadQuery;
 use dmq_api::status::Code;
 use dmq_metadata::events::{Event, EventId, EventKind, EventSubject, History};
 use dmq_metadata::{BrokerId, JobId};
@@ -18,7 +19,7 @@ use super::summary::topic_name;
 use super::topics::page_length;
 use crate::auth::admission::is_admin;
 use crate::error::ApiError;
-use crate::extract::{Params, read_request};
+use crate::extract::Read;
 use crate::http::respond;
 use crate::openapi::ReadErrors;
 use crate::state::{App, Routes};
@@ -35,17 +36,16 @@ pub(crate) fn routes() -> Vec<Routes> {
 /// history. Only admins get the events of SCRAM credentials.
 #[utoipa::path(
     get, path = "/events", tag = "cluster", operation_id = "listEvents",
-    params(HistoryQuery),
+    params(ReadQuery, HistoryQuery),
     responses((status = 200, description = "A page of events", body = HistoryPage), ReadErrors)
 )]
 async fn list_events(
     State(app): State<App>,
     parts: Parts,
-    Params(query): Params<HistoryQuery>,
+    Read { freshness, query }: Read<HistoryQuery>,
 ) -> Result<Response, ApiError> {
-    let read = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let search = Search::new(query, is_admin(&parts, &app).await)?;
-    let view = app.handle.read(read).await?;
+    let view = app.handle.read(freshness).await?;
     respond::viewed(&view, &search.page(view.image.history()))
 }
 

@@ -12,7 +12,7 @@ use dmq_api::rest::jobs::{
     Job, JobList, JobRequest, JobState, JobUpdate, LIMIT_MAX, PER_BROKER, ReleasedThrottle,
     WAVE_SIZE,
 };
-use dmq_api::rest::plans::PlannedMove;
+use dmq_api::rest::plans::Move as PlannedMove;
 use dmq_api::status::Code;
 use dmq_metadata::moves::{self, CheckKind, JobId, JobSpec, Limits, Move, MoveJob};
 use dmq_metadata::throttle::{self, Choice};

@@ -10,8 +10,7 @@ use std::collections::BTreeSet;
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::kafka::{
-    BrokerAuthorizers, ConfirmRecoveryResponse, HeldBroker, KafkaResponse, KafkaStatusResponse,
-    KafkaVoter,
+    BrokerAuthorizers, ConfirmRecoveryResponse, HeldBroker, KafkaResponse, KafkaVoter,
 };
 use dmq_api::rest::query::{ReadQuery, TryWriteQuery};
 use dmq_metadata::kafka::{Voter, config_problems};
@@ -21,7 +20,7 @@ use utoipa_axum::routes;
 
 use super::submit::submit_or_dry_run;
 use crate::error::ApiError;
-use crate::extract::{NoBody, Params, Write, freshness};
+use crate::extract::{NoBody, Read, Write};
 use crate::http::respond;
 use crate::openapi::{AuthErrors, IdempotencyKey, ReadErrors, WriteErrors};
 use crate::state::{App, Routes};
@@ -48,36 +47,33 @@ pub(crate) fn routes() -> Vec<Routes> {
     get, path = "/kafka", tag = "cluster", operation_id = "getKafka",
     params(ReadQuery),
     responses(
-        (status = 200, description = "The state of the Kafka listener", body = KafkaStatusResponse),
+        (status = 200, description = "The state of the Kafka listener", body = KafkaResponse),
         ReadErrors,
     )
 )]
 pub(super) async fn get_kafka(
     State(app): State<App>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let view = app.handle.read(freshness(&query)?).await?;
+    let view = app.handle.read(freshness).await?;
     let status = app.handle.status();
-    let mut body = KafkaStatusResponse::default();
-    body.kafka = KafkaResponse {
-        is_controller: status.is_leader(),
-        held_brokers: (status.held_brokers.iter())
-            .map(|it| HeldBroker {
-                id: it.id.0,
-                offset: it.offset,
-            })
-            .collect(),
-        ..describe(&view.image)
-    };
-    if body.kafka.is_controller && body.kafka.recovery_unconfirmed {
+    let mut body = describe(&view.image);
+    body.is_controller = status.is_leader();
+    body.held_brokers = (status.held_brokers.iter())
+        .map(|held| HeldBroker {
+            id: held.id.0,
+            offset: held.offset,
+        })
+        .collect();
+    if body.is_controller && body.recovery_unconfirmed {
         let progress = app.kafka.as_ref().map(|it| (it.broker_progress)());
         let served = progress.iter().flatten().filter(|it| it.lag.is_some());
-        let held = body.kafka.held_brokers.iter().map(|it| it.id);
+        let held = body.held_brokers.iter().map(|it| it.id);
         let checked: BTreeSet<u32> = served.map(|it| it.id).chain(held).collect();
         let brokers = view.image.brokers().filter(|it| it.kafka.is_some());
         let unchecked = brokers.map(|it| it.id.0).filter(|id| !checked.contains(id));
         body.unchecked_brokers = Some(unchecked.collect());
-        let held = body.kafka.held_brokers.iter();
+        let held = body.held_brokers.iter();
         let abandoned = held.filter(|it| view.image.is_abandoned_offset(it.offset));
         body.abandoned_brokers = abandoned.map(|it| it.id).collect();
     }
@@ -86,8 +82,9 @@ pub(super) async fn get_kafka(
 
 /// Returns the parts of the response that are the same on every node.
 fn describe(image: &Image) -> KafkaResponse {
+    let mut body = KafkaResponse::default();
     if !image.serves_kafka() {
-        return KafkaResponse::default();
+        return body;
     }
     let feature = |(name, level): (&str, i16)| (name.to_owned(), level);
     let voter = |voter: Voter| KafkaVoter {
@@ -95,15 +92,13 @@ fn describe(image: &Image) -> KafkaResponse {
         node_id: voter.node.0,
         address: authority(voter.host.as_str(), voter.port),
     };
-    KafkaResponse {
-        enabled: true,
-        end_offset: image.kafka_offset(),
-        features: image.kafka_features().map(feature).collect(),
-        voters: image.kafka_voters().into_iter().map(voter).collect(),
-        recovery_unconfirmed: !image.lost_offsets().is_empty(),
-        config_problems: config_problems(image).take(CONFIG_PROBLEMS_MAX).collect(),
-        ..KafkaResponse::default()
-    }
+    body.enabled = true;
+    body.end_offset = image.kafka_offset();
+    body.features = image.kafka_features().map(feature).collect();
+    body.voters = image.kafka_voters().into_iter().map(voter).collect();
+    body.recovery_unconfirmed = !image.lost_offsets().is_empty();
+    body.config_problems = config_problems(image).take(CONFIG_PROBLEMS_MAX).collect();
+    body
 }
 
 /// Lists the Kafka brokers with and without an authorizer.
@@ -121,9 +116,9 @@ fn describe(image: &Image) -> KafkaResponse {
 )]
 async fn get_authorizers(
     State(app): State<App>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let view = app.handle.read(freshness(&query)?).await?;
+    let view = app.handle.read(freshness).await?;
     let authorizers = app.brokers.authorizers(&view.image).await;
     respond::viewed(&view, &authorizers)
 }

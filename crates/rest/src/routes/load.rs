@@ -17,7 +17,7 @@ use super::jobs;
 use super::submit::submit;
 use super::summary::scan;
 use crate::error::ApiError;
-use crate::extract::{NoBody, Params, Path, Write, freshness};
+use crate::extract::{NoBody, Path, Read, Write};
 use crate::http::respond;
 use crate::openapi::{IdempotencyKey, ReadErrors, WriteErrors};
 use crate::state::{App, Routes};
@@ -94,9 +94,9 @@ async fn set_cordon(
 )]
 async fn get_load(
     State(handle): State<Handle>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let view = handle.read(freshness(&query)?).await?;
+    let view = handle.read(freshness).await?;
     scan(view, load).await
 }
 
@@ -149,9 +149,9 @@ pub(super) fn rack_of(image: &Image, id: BrokerId) -> Option<String> {
 )]
 async fn list_throttles(
     State(handle): State<Handle>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let view = handle.read(freshness(&query)?).await?;
+    let view = handle.read(freshness).await?;
     scan(view, |image| ThrottlesResponse {
         topics: topic_throttles(image),
         brokers: broker_throttles(image),

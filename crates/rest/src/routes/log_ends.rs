@@ -3,7 +3,7 @@
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::log_ends::{LogEndList, ReplicaLogEnd};
-use dmq_api::rest::query::Consistency;
+use dmq_api::rest::query::ReadQuery;
 use dmq_health::why_logs_are_not_compared;
 use dmq_metadata::longest_log::{self, candidates};
 use dmq_metadata::{BrokerId, Image, Partition, PartitionKey, TopicId};
@@ -16,7 +16,7 @@ use super::broker_health::connection_state;
 use super::summary::on_scan_thread;
 use super::topics::{find, topic_ref};
 use crate::error::ApiError;
-use crate::extract::{Params, read_request};
+use crate::extract::Read;
 use crate::http::respond;
 use crate::openapi::{ReadErrors, ValidationFailed};
 use crate::state::{App, Routes};
@@ -35,19 +35,12 @@ struct LogEndsQuery {
     topic: Option<String>,
     /// Only the partitions with this number.
     partition: Option<u32>,
-    /// Read consistency. Default: `local`.
-    #[param(inline)]
-    consistency: Option<Consistency>,
-    /// Wait until this node has applied this index.
-    min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    timeout_ms: Option<u64>,
 }
 
 /// Asks the replicas of offline partitions where their logs end.
 #[utoipa::path(
     get, path = "/log-ends", tag = "partitions", operation_id = "getLogEnds",
-    params(LogEndsQuery),
+    params(ReadQuery, LogEndsQuery),
     responses(
         (status = 200, description = "The log ends, even if they are unknown", body = LogEndList),
         (status = 404, description = "No such topic"),
@@ -57,10 +50,9 @@ struct LogEndsQuery {
 )]
 async fn get_log_ends(
     State(app): State<App>,
-    Params(query): Params<LogEndsQuery>,
+    Read { freshness, query }: Read<LogEndsQuery>,
 ) -> Result<Response, ApiError> {
     let topic = query.topic.as_deref().map(topic_ref).transpose()?;
-    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app.handle.read(freshness).await?;
     let topic = topic.map(|topic| find(&view.image, &topic).map(|it| it.id));
     let (topic, number) = (topic.transpose()?, query.partition);

@@ -20,7 +20,7 @@ use super::convert;
 use super::submit::submit;
 use super::topics::{find, topic_ref};
 use crate::error::{ApiError, required};
-use crate::extract::{Params, Path, Write, freshness};
+use crate::extract::{Path, Read, Write};
 use crate::http::respond::{self, unexpected_reply};
 use crate::openapi::{IdempotencyKey, IfMatch, ReadErrors, ValidationFailed, WriteErrors};
 use crate::state::{App, Routes};
@@ -56,10 +56,10 @@ pub(super) struct PartitionPath {
 pub(super) async fn get_partition(
     State(handle): State<Handle>,
     Path(path): Path<PartitionPath>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
     let reference = topic_ref(&path.topic)?;
-    let view = handle.read(freshness(&query)?).await?;
+    let view = handle.read(freshness).await?;
     let found = find(&view.image, &reference).and_then(|topic| {
         let partition = view.image.partition(topic.id, PartitionId(path.partition));
         partition.ok_or_else(|| unknown_partition(path.partition))

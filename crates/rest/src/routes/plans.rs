@@ -6,8 +6,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::PREFIX;
-use dmq_api::rest::planning::{BrokerChange, Goal as PlanGoal, Move, Plan, PlanSpec};
-use dmq_api::rest::plans::{Load, PlannedLoad, PlannedMove};
+use dmq_api::rest::plans::{BrokerChange, Goal as PlanGoal, Load, Move, Plan, PlanSpec};
 use dmq_api::rest::sizes::ByteSize;
 use dmq_api::status::Code;
 use dmq_metadata::moves::{CheckKind, Goal, GoalKind, JobSpec};
@@ -305,13 +304,9 @@ fn to_change(image: &Image, sizes: &Snapshot, broker: &AssessedBroker) -> Broker
         replicas: it.replicas,
         leaders: it.leaders,
     });
-    let rack = rack_of(image, BrokerId(id));
-    let mut change = BrokerChange::from(PlannedLoad {
-        id,
-        rack,
-        before,
-        after,
-    });
+    let mut change = BrokerChange::default();
+    (change.id, change.rack) = (id, rack_of(image, BrokerId(id)));
+    (change.before, change.after) = (before, after);
     let has_sizes = sizes.unknown_reason().is_none();
     [change.bytes_before, change.bytes_after] =
         loads.map(|it| (has_sizes && it.unmeasured == 0).then_some(it.bytes));
@@ -322,14 +317,14 @@ fn to_change(image: &Image, sizes: &Snapshot, broker: &AssessedBroker) -> Broker
 
 fn to_move(image: &Image, planned: &AssessedMove) -> Option<Move> {
     let partition = &planned.partition;
-    let step = PlannedMove {
-        topic_name: image.topic_by_id(partition.topic_id)?.name.to_string(),
-        topic_id: partition.topic_id.0,
-        partition_id: partition.partition_id.0,
-        from: numbers(partition.target()),
-        to: numbers(&planned.to),
-    };
-    Some(Move::new(step, planned.bytes))
+    let mut step = Move::default();
+    step.topic_name = image.topic_by_id(partition.topic_id)?.name.to_string();
+    step.topic_id = partition.topic_id.0;
+    step.partition_id = partition.partition_id.0;
+    step.from = numbers(partition.target());
+    step.to = numbers(&planned.to);
+    step.bytes = planned.bytes;
+    Some(step)
 }
 
 fn numbers(brokers: &[BrokerId]) -> Vec<u32> {

@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::jobs::JobWait;
 use dmq_api::rest::progress::{CordonedBroker, MoveProgress, Progress, Wait, WaitReason};
-use dmq_api::rest::query::Consistency;
+use dmq_api::rest::query::ReadQuery;
 use dmq_metadata::moves::MoveJob;
 use dmq_metadata::reassignment::{awaited_brokers, waits};
 use dmq_metadata::{BrokerId, Image, Partition};
@@ -19,7 +19,7 @@ use super::load::{broker_throttles, topic_throttles};
 use super::sizes::millis;
 use super::summary::scan;
 use crate::error::ApiError;
-use crate::extract::{Params, read_request};
+use crate::extract::Read;
 use crate::openapi::{ReadErrors, ValidationFailed};
 use crate::state::{App, Routes};
 
@@ -35,13 +35,6 @@ pub(crate) fn routes() -> Vec<Routes> {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct ProgressQuery {
-    /// Read consistency. Default: `local`.
-    #[param(inline)]
-    consistency: Option<Consistency>,
-    /// Wait until this node has applied this index.
-    min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    timeout_ms: Option<u64>,
     /// List every move, instead of the first 1000.
     all: Option<bool>,
 }
@@ -49,15 +42,14 @@ struct ProgressQuery {
 /// Reports the progress of the reassignments, with the cordons and throttles that accompany them.
 #[utoipa::path(
     get, path = "/reassignments/progress", tag = "partitions", operation_id = "getProgress",
-    params(ProgressQuery),
+    params(ReadQuery, ProgressQuery),
     responses((status = 200, description = "The progress, with bytes if sizes are known", body = Progress), ValidationFailed, ReadErrors)
 )]
 async fn get_progress(
     State(app): State<App>,
-    Params(query): Params<ProgressQuery>,
+    Read { freshness, query }: Read<ProgressQuery>,
 ) -> Result<Response, ApiError> {
-    let read = read_request(query.consistency, query.min_index, query.timeout_ms)?;
-    let view = app.handle.read(read).await?;
+    let view = app.handle.read(freshness).await?;
     let copies = app.brokers.copies(&view.image).await;
     let all = query.all == Some(true);
     scan(view, move |image| progress(image, &copies, all)).await

@@ -70,12 +70,12 @@ pub(super) async fn get_quorum(
     };
     let response = respond::json(&QuorumResponse {
         controller_port: app.forwarder.controller_port(),
-        security: Some(SecurityResponse {
+        security: SecurityResponse {
             peers: app.tls.peers.report(),
             server: app.tls.server.report(),
             management: app.tls.management.report(),
             accounts: app.gate.accounts_fingerprint(),
-        }),
+        },
         disk: *app.disk.borrow(),
         ..quorum(&status, &app.handle.view().image)
     })?;
@@ -107,7 +107,7 @@ fn quorum(status: &PublishedStatus, image: &Image) -> QuorumResponse {
         term: status.term.0,
         commit_index: status.commit.0,
         last_index: status.last.index.0,
-        last_term: Some(status.last.term.0),
+        last_term: status.last.term.0,
         durable_index: status.durable.0,
         applied_index: status.applied.index.0,
         log_start_index: status.start.index.0,
@@ -127,7 +127,7 @@ fn quorum(status: &PublishedStatus, image: &Image) -> QuorumResponse {
         ready: status.ready,
         stopping: status.stopping,
         alarms: convert::alarms(status),
-        security: None,
+        security: SecurityResponse::default(),
         disk: None,
         nodes: status
             .members()

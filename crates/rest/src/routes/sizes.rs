@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::query::{Consistency, ReadQuery};
+use dmq_api::rest::query::ReadQuery;
 use dmq_api::rest::sizes::{BrokerSize, BrokerSizes, TopicSize, TopicSizes};
 use dmq_metadata::{BrokerId, Image, Topic, TopicName};
 use dmq_replica::View;
@@ -18,7 +18,7 @@ use utoipa_axum::routes;
 
 use super::summary::{on_scan_thread, topic_name};
 use crate::error::ApiError;
-use crate::extract::{Params, freshness, read_request};
+use crate::extract::Read;
 use crate::http::respond;
 use crate::http::streaming::{self, ChunkWriter, Disconnected, around};
 use crate::openapi::{ReadErrors, ValidationFailed};
@@ -39,9 +39,9 @@ pub(crate) fn routes() -> Vec<Routes> {
 )]
 async fn get_broker_sizes(
     State(app): State<App>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
-    let view = app.handle.read(freshness(&query)?).await?;
+    let view = app.handle.read(freshness).await?;
     let sizes = app.brokers.recent_sizes(&view.image).await;
     let mut body = BrokerSizes::default();
     body.unknown_reason = sizes.unknown_reason().map(str::to_owned);
@@ -70,13 +70,6 @@ struct TopicSizesQuery {
     topic: Option<String>,
     /// Include the size of each partition. Default: false.
     partitions: Option<bool>,
-    /// Read consistency. Default: `local`.
-    #[param(inline)]
-    consistency: Option<Consistency>,
-    /// Wait until this node has applied this index.
-    min_index: Option<u64>,
-    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
-    timeout_ms: Option<u64>,
 }
 
 /// Returns the size of each topic.
@@ -84,20 +77,19 @@ struct TopicSizesQuery {
 /// The response is streamed, so discard it if the transfer is interrupted.
 #[utoipa::path(
     get, path = "/sizes/topics", tag = "topics", operation_id = "getTopicSizes",
-    params(TopicSizesQuery),
+    params(ReadQuery, TopicSizesQuery),
     responses((status = 200, description = "The sizes, even if they are unknown", body = TopicSizes), ValidationFailed, ReadErrors)
 )]
 async fn get_topic_sizes(
     State(app): State<App>,
     headers: HeaderMap,
-    Params(query): Params<TopicSizesQuery>,
+    Read { freshness, query }: Read<TopicSizesQuery>,
 ) -> Result<Response, ApiError> {
     let names = query.topic.as_deref().map(|list| {
         let names = list.split(',').map(str::trim);
         names.map(topic_name).collect()
     });
     let only = names.transpose()?;
-    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app.handle.read(freshness).await?;
     let last = view.last;
     let listing = Arc::new(Listing {

@@ -3,7 +3,7 @@
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::header;
-use dmq_api::rest::query::{Consistency, SnapshotQuery};
+use dmq_api::rest::query::SnapshotQuery;
 use dmq_api::rest::quorum::{SnapshotList, SnapshotResponse};
 use dmq_api::status::Code;
 use dmq_runtime::handle::{Handle, SnapshotFile};
@@ -14,7 +14,7 @@ use utoipa_axum::routes;
 
 use super::convert;
 use crate::error::ApiError;
-use crate::extract::{Params, read_request};
+use crate::extract::{LINEARIZABLE, Params};
 use crate::http::respond;
 use crate::http::streaming::{self, Disconnected};
 use crate::openapi::{AuthErrors, FileContent};
@@ -84,9 +84,7 @@ pub(super) async fn get_latest_snapshot(
 ) -> Result<Response, ApiError> {
     let fresh = query.fresh == Some(true);
     if fresh {
-        handle
-            .read(read_request(Some(Consistency::Linearizable), None, None)?)
-            .await?;
+        handle.read(LINEARIZABLE).await?;
     }
     let file = handle.snapshot_file(fresh).await?;
     let headers = headers(&file)?;

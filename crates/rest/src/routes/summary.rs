@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::health::{
-    self, ClusterSummary, ClusterSummaryQuery, PartitionStatus, PartitionStatusList,
-    PartitionStatusQuery, TopicOrder, TopicStatus,
-};
+use dmq_api::rest::query::ReadQuery;
 use dmq_api::rest::replica_ranges::{ReplicaRange, ReplicaRanges, ReplicaRangesQuery};
-use dmq_api::rest::summary::{TOPICS_MAX, TopicHealth, TopicPartition};
+use dmq_api::rest::summary::{
+    self, ListPartitionsQuery, PartitionList, PartitionStatus, Summary, SummaryQuery, TOPICS_MAX,
+    TopicOrder, TopicStatus,
+};
 use dmq_api::status::Code;
 use dmq_metadata::{BrokerId, Image, Partition, PartitionState, Rejection, TopicName, min_isr};
-use dmq_replica::View;
+use dmq_replica::{ReadRequest, View};
 use dmq_runtime::handle::Handle;
 use serde::Serialize;
 use tokio::sync::Semaphore;
@@ -23,7 +23,7 @@ use utoipa_axum::routes;
 use super::convert;
 use super::topics::page_length;
 use crate::error::ApiError;
-use crate::extract::{Params, read_request};
+use crate::extract::Read;
 use crate::http::respond;
 use crate::openapi::{ReadErrors, StateNotRetained, ValidationFailed};
 use crate::state::{App, Routes};
@@ -46,15 +46,14 @@ pub(crate) fn routes() -> Vec<Routes> {
 /// Counts the partitions in each state, and lists the topics, by default the most affected first.
 #[utoipa::path(
     get, path = "/summary", tag = "topics", operation_id = "getSummary",
-    params(ClusterSummaryQuery),
-    responses((status = 200, description = "The summary", body = ClusterSummary), ValidationFailed, ReadErrors)
+    params(ReadQuery, SummaryQuery),
+    responses((status = 200, description = "The summary", body = Summary), ValidationFailed, ReadErrors)
 )]
 async fn get_summary(
     State(handle): State<Handle>,
-    Params(query): Params<ClusterSummaryQuery>,
+    Read { freshness, query }: Read<SummaryQuery>,
 ) -> Result<Response, ApiError> {
     let limit = page_length(query.limit, TOPICS_MAX)?;
-    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = handle.read(freshness).await?;
     let state_budget = handle.status().state_budget;
     scan(view, move |image| {
@@ -66,14 +65,13 @@ async fn get_summary(
 /// Lists the topics whose partitions differ in their number of replicas.
 #[utoipa::path(
     get, path = "/replica-ranges", tag = "topics", operation_id = "listReplicaRanges",
-    params(ReplicaRangesQuery),
+    params(ReadQuery, ReplicaRangesQuery),
     responses((status = 200, description = "The ranges", body = ReplicaRanges), ValidationFailed, ReadErrors)
 )]
 async fn list_replica_ranges(
     State(handle): State<Handle>,
-    Params(query): Params<ReplicaRangesQuery>,
+    Read { freshness, query }: Read<ReplicaRangesQuery>,
 ) -> Result<Response, ApiError> {
-    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let prefix = query.prefix.unwrap_or_default();
     let view = handle.read(freshness).await?;
     scan(view, move |image| replica_ranges(image, &prefix)).await
@@ -82,25 +80,25 @@ async fn list_replica_ranges(
 /// Lists partitions across all topics, one page at a time.
 #[utoipa::path(
     get, path = "/partitions", tag = "topics", operation_id = "listPartitions",
-    params(PartitionStatusQuery),
-    responses((status = 200, description = "A page of partitions", body = PartitionStatusList), StateNotRetained, ReadErrors)
+    params(ReadQuery, ListPartitionsQuery),
+    responses((status = 200, description = "A page of partitions", body = PartitionList), StateNotRetained, ReadErrors)
 )]
 async fn list_partitions(
     State(app): State<App>,
-    Params(query): Params<PartitionStatusQuery>,
+    Read { freshness, query }: Read<ListPartitionsQuery>,
 ) -> Result<Response, ApiError> {
-    list(app, query, |_| true).await
+    list(app, freshness, query, |_| true).await
 }
 
 async fn list(
     app: App,
-    query: PartitionStatusQuery,
+    freshness: ReadRequest,
+    query: ListPartitionsQuery,
     is_listed: fn(&Partition) -> bool,
 ) -> Result<Response, ApiError> {
     let limit = page_length(query.limit, PARTITIONS_MAX)?;
     let after = query.after.as_deref().map(position).transpose()?;
     let only = query.topic.as_deref().map(topic_name).transpose()?;
-    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app
         .retained_views
         .view(&app.handle, freshness, query.pin, query.at_index)
@@ -123,15 +121,21 @@ async fn list(
 /// Like `GET /partitions?reassigning=true`, but without the moves that have been cancelled.
 #[utoipa::path(
     get, path = "/reassignments", tag = "partitions", operation_id = "listReassignments",
-    params(PartitionStatusQuery),
-    responses((status = 200, description = "A page of partitions", body = PartitionStatusList), StateNotRetained, ReadErrors)
+    params(ReadQuery, ListPartitionsQuery),
+    responses((status = 200, description = "A page of partitions", body = PartitionList), StateNotRetained, ReadErrors)
 )]
 async fn list_reassignments(
     State(app): State<App>,
-    Params(mut query): Params<PartitionStatusQuery>,
+    Read {
+        freshness,
+        mut query,
+    }: Read<ListPartitionsQuery>,
 ) -> Result<Response, ApiError> {
     query.reassigning = Some(true);
-    list(app, query, |partition| !partition.has_cancelled_move()).await
+    list(app, freshness, query, |partition| {
+        !partition.has_cancelled_move()
+    })
+    .await
 }
 
 /// Builds the response on a blocking thread, so that the scan does not delay broker heartbeats.
@@ -157,19 +161,17 @@ pub(crate) async fn on_scan_thread<T: Send + 'static>(
 
 fn summary(
     image: &Image,
-    query: &ClusterSummaryQuery,
+    query: &SummaryQuery,
     limit: usize,
     state_budget: Option<u64>,
-) -> ClusterSummary {
+) -> Summary {
     let search = query.search.as_deref().unwrap_or_default();
     let search = search.trim().to_ascii_lowercase();
-    let mut summary = ClusterSummary {
-        total_topics: image.counts().topics as u64,
-        total_partitions: image.counts().partitions as u64,
-        state_bytes: image.state_bytes(),
-        state_budget_bytes: state_budget,
-        ..ClusterSummary::default()
-    };
+    let mut summary = Summary::default();
+    summary.total_topics = image.counts().topics as u64;
+    summary.total_partitions = image.counts().partitions as u64;
+    summary.state_bytes = image.state_bytes();
+    summary.state_budget_bytes = state_budget;
     let mut matching = Vec::new();
     for topic in image.topics_by_name(None) {
         let counts = image.count_states(image.partitions_of(topic.id));
@@ -197,14 +199,13 @@ fn summary(
     });
     summary.matching_topics = matching.len() as u64;
     let rest = matching.iter().skip(query.offset.unwrap_or(0) as usize);
-    let topics = rest.take(limit).map(|&(topic, counts)| TopicStatus {
-        health: TopicHealth {
-            topic: convert::topic_summary(topic),
-            offline_partitions: counts.offline,
-            under_replicated_partitions: counts.under_replicated,
-        },
-        under_min_isr_partitions: counts.under_min_isr,
-        reassigning_partitions: counts.reassigning,
+    let topics = rest.take(limit).map(|&(topic, counts)| {
+        let mut status = TopicStatus::new(convert::topic_summary(topic));
+        status.offline_partitions = counts.offline;
+        status.under_replicated_partitions = counts.under_replicated;
+        status.under_min_isr_partitions = counts.under_min_isr;
+        status.reassigning_partitions = counts.reassigning;
+        status
     });
     summary.topics = topics.collect();
     summary
@@ -234,12 +235,12 @@ fn replica_ranges(image: &Image, prefix: &str) -> ReplicaRanges {
 
 fn page(
     image: &Image,
-    query: &PartitionStatusQuery,
+    query: &ListPartitionsQuery,
     is_listed: fn(&Partition) -> bool,
     only: Option<&TopicName>,
     after: Option<&(TopicName, u32)>,
     limit: usize,
-) -> PartitionStatusList {
+) -> PartitionList {
     let resumed =
         after.and_then(|(name, number)| Some((image.topic_by_name(name)?, Some(*number))));
     let later = image
@@ -262,15 +263,16 @@ fn page(
             .filter(move |row| is_listed(row))
             .map(move |row| partition_status(&topic.name, row, min_insync))
     });
-    let partitions: Vec<_> = matching.by_ref().take(limit).collect();
-    let last = matching.next().and(partitions.last()).map(|last| &last.row);
-    let next = last.map(|last| format!("{}:{}", last.topic_name, last.partition.partition_id));
-    PartitionStatusList { partitions, next }
+    let mut page = PartitionList::default();
+    page.partitions = matching.by_ref().take(limit).collect();
+    let last = matching.next().and(page.partitions.last());
+    page.next = last.map(|last| format!("{}:{}", last.topic_name, last.partition.partition_id));
+    page
 }
 
 /// Whether the partition is on the selected broker and in one of the selected states. Selecting
 /// none selects all.
-fn is_wanted(partition: &Partition, min_insync: u32, query: &PartitionStatusQuery) -> bool {
+fn is_wanted(partition: &Partition, min_insync: u32, query: &ListPartitionsQuery) -> bool {
     let filters = [
         (query.offline, PartitionState::Offline),
         (query.under_min_isr, PartitionState::UnderMinIsr),
@@ -285,20 +287,20 @@ fn is_wanted(partition: &Partition, min_insync: u32, query: &PartitionStatusQuer
 }
 
 fn partition_status(topic: &TopicName, partition: &Partition, min_insync: u32) -> PartitionStatus {
-    PartitionStatus {
-        row: TopicPartition {
-            topic_name: topic.to_string(),
-            partition: convert::partition(partition),
-        },
-        state: match partition.state(min_insync) {
-            PartitionState::Offline => health::PartitionState::Offline,
-            PartitionState::UnderMinIsr => health::PartitionState::UnderMinIsr,
-            PartitionState::UnderReplicated => health::PartitionState::UnderReplicated,
-            PartitionState::Reassigning => health::PartitionState::Reassigning,
-            PartitionState::InSync => health::PartitionState::InSync,
-        },
-        min_insync_replicas: partition.effective_min_isr(min_insync),
-    }
+    let state = match partition.state(min_insync) {
+        PartitionState::Offline => summary::PartitionState::Offline,
+        PartitionState::UnderMinIsr => summary::PartitionState::UnderMinIsr,
+        PartitionState::UnderReplicated => summary::PartitionState::UnderReplicated,
+        PartitionState::Reassigning => summary::PartitionState::Reassigning,
+        PartitionState::InSync => summary::PartitionState::InSync,
+    };
+    let minimum = partition.effective_min_isr(min_insync);
+    PartitionStatus::new(
+        topic.to_string(),
+        convert::partition(partition),
+        state,
+        minimum,
+    )
 }
 
 pub(super) fn topic_name(text: &str) -> Result<TopicName, ApiError> {

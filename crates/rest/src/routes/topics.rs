@@ -23,7 +23,7 @@ use uuid::Uuid;
 use super::convert;
 use super::submit::{dry_run, submit, submit_or_dry_run};
 use crate::error::{ApiError, required};
-use crate::extract::{NoBody, Params, Path, Write, freshness, read_request};
+use crate::extract::{NoBody, Path, Read, Write};
 use crate::http::respond;
 use crate::openapi::{IdempotencyKey, ReadErrors, StateNotRetained, ValidationFailed, WriteErrors};
 use crate::state::{App, Routes};
@@ -214,7 +214,7 @@ fn configs(body: &CreateTopicRequest, image: &Image) -> Result<TopicConfigs, Api
 /// Lists topics in name order, one page at a time.
 #[utoipa::path(
     get, path = TOPICS, tag = "topics", operation_id = "listTopics",
-    params(ListTopicsQuery),
+    params(ReadQuery, ListTopicsQuery),
     responses(
         (status = 200, description = "A page of topics", body = TopicList),
         StateNotRetained,
@@ -224,7 +224,7 @@ fn configs(body: &CreateTopicRequest, image: &Image) -> Result<TopicConfigs, Api
 )]
 pub(super) async fn list_topics(
     State(app): State<App>,
-    Params(query): Params<ListTopicsQuery>,
+    Read { freshness, query }: Read<ListTopicsQuery>,
 ) -> Result<Response, ApiError> {
     let limit = page_length(query.limit, LIMIT_MAX)?;
     let after = query
@@ -233,7 +233,6 @@ pub(super) async fn list_topics(
         .map(TopicName::parse)
         .transpose()
         .map_err(with_after_field)?;
-    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app
         .retained_views
         .view(&app.handle, freshness, query.pin, query.at_index)
@@ -291,10 +290,10 @@ fn page(image: &Image, after: Option<&TopicName>, prefix: &str, limit: usize) ->
 pub(super) async fn get_topic(
     State(handle): State<Handle>,
     Path(path): Path<TopicPath>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
     let reference = topic_ref(&path.topic)?;
-    let view = handle.read(freshness(&query)?).await?;
+    let view = handle.read(freshness).await?;
     let topic =
         find(&view.image, &reference).map_err(|error| error.not_found_in(&view, &handle))?;
     respond::viewed(&view, &convert::topic(&view.image, topic))

@@ -138,8 +138,8 @@ async fn snapshots_and_streams_carry_cluster_id_and_incarnation() {
         let read = events(&got.text);
         assert_eq!(read.last().unwrap().index, LAST);
         for event in read {
-            assert_eq!(event.cluster_id.as_deref(), Some("dmq"), "{event:?}");
-            assert_eq!(event.incarnation.as_deref(), Some("1"), "{event:?}");
+            assert_eq!(event.cluster_id, "dmq", "{event:?}");
+            assert_eq!(event.incarnation, "1", "{event:?}");
         }
     }
 }

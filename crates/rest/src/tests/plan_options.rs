@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use dmq_api::rest::planning::{Plan, PlanSpec, matches};
-use dmq_api::rest::plans::PlanResponse;
+use dmq_api::rest::plans::{Plan, PlanSpec, matches};
 use dmq_metadata::{
     BrokerEpoch, BrokerId, BrokerSession, Command, CreateTopic, PartitionId, TopicConfigs, TopicId,
     TopicLayout,
@@ -80,7 +79,6 @@ async fn with_topics(racks: &str, names: &[&str], assignments: &Value) -> TestSe
 
 async fn plan(server: &TestServer, request: &Value) -> Plan {
     let text = expect(server, "POST", PLAN, request).await.text;
-    serde_json::from_str::<PlanResponse>(&text).expect("0.2.0 can read every plan");
     serde_json::from_str(&text).unwrap()
 }
 
@@ -163,7 +161,7 @@ async fn move_that_weakens_other_partitions_is_skipped_only_on_request() {
         assert_eq!(plan(&server, &request).await.moves.len(), 2);
         request["acceptLowerMinIsr"] = json!(false);
         let careful = plan(&server, &request).await;
-        let left = careful.brokers[0].load.after.replicas;
+        let left = careful.brokers[0].after.replicas;
         assert_eq!((careful.moves.len(), careful.skipped, left), (1, 1, 1));
         assert!(warns(&careful, &["t:1", "--accept-lower-min-isr"]));
         assert!(!warns(&careful, &["lowers it"]));
@@ -244,7 +242,7 @@ async fn disk_limit_counts_other_data_and_copies_in_progress() {
     assert_eq!((first.moves.len(), first.skipped), (1, 1));
     assert!(warns(&first, &["cannot move", "85%", "--max-disk-percent"]));
 
-    let number = first.moves[0].step.partition_id;
+    let number = first.moves[0].partition_id;
     let start = json!({"partitions": [{"topicName": "t", "partitionId": number, "replicas": [2]}]});
     expect(&server, "PUT", "/reassignments", &start).await;
     let second = plan(&server, &drain).await;
@@ -327,7 +325,7 @@ async fn leader_goals_only_reorder_and_spare_a_cordoned_broker() {
         ),
     ] {
         let moves = plan(&server, &request).await.moves;
-        let targets: Vec<_> = moves.into_iter().map(|row| row.step.to).collect();
+        let targets: Vec<_> = moves.into_iter().map(|row| row.to).collect();
         assert_eq!(targets, expected, "{request}");
     }
     let all = plan(&server, &json!({"goal": "DEMOTE", "brokers": [1, 2, 3]})).await;
@@ -348,9 +346,7 @@ async fn patterns_and_exclusions_select_what_the_client_expects() {
     let drain = |topics: Value, excluded: Value| json!({"goal": "DRAIN", "brokers": [1], "topics": topics, "excludedTopics": excluded});
     let moved = async |request: &Value| {
         let moves = plan(&server, request).await.moves.into_iter();
-        moves
-            .map(|row| row.step.topic_name)
-            .collect::<BTreeSet<_>>()
+        moves.map(|row| row.topic_name).collect::<BTreeSet<_>>()
     };
     for (request, count) in [
         (drain(json!(["logs.*", "orders"]), json!([])), 3),

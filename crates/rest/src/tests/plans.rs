@@ -1,6 +1,6 @@
 //! Tests cordons, broker load, reassignment plans and the list of throttles.
 
-use dmq_api::rest::plans::{Load, PlanResponse};
+use dmq_api::rest::plans::{Load, Plan};
 use dmq_runtime::handle::Handle;
 use serde_json::{Value, json};
 
@@ -32,12 +32,12 @@ pub(super) async fn expect(
     got
 }
 
-async fn plan(server: &TestServer, request: &Value) -> PlanResponse {
+async fn plan(server: &TestServer, request: &Value) -> Plan {
     serde_json::from_str(&expect(server, "POST", PLAN, request).await.text).unwrap()
 }
 
 /// Returns the moved partitions, such as `a:1 b:0`.
-fn moved(plan: &PlanResponse) -> String {
+fn moved(plan: &Plan) -> String {
     let rows = plan.moves.iter();
     let names = rows.map(|row| format!("{}:{}", row.topic_name, row.partition_id));
     names.collect::<Vec<_>>().join(" ")

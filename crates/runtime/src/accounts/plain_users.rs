@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use dmq_api::accounts::FILE_BYTES_MAX;
-use dmq_api::files::{text, yaml};
+use dmq_files::accounts::FILE_BYTES_MAX;
+use dmq_files::{text, yaml};
 use dmq_settings::table::KAFKA_SASL_PLAIN_USERS_FILE;
 use sha2::{Digest, Sha256};
 use subtle::{Choice, ConstantTimeEq};

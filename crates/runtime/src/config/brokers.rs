@@ -223,35 +223,6 @@ mod tests {
     }
 
     #[test]
-    fn former_names_work_and_yield_to_the_current_ones() {
-        let former = ("DMQ_KAFKA_SIZES_LISTENER", "A");
-        let both = [
-            ("DMQ_KAFKA_SIZES_LISTENER", "B"),
-            ("DMQ_KAFKA_BROKERS_LISTENER", "A"),
-        ];
-        for (yaml, variables, warnings) in [
-            ("kafka.sizes.listener: A", &[][..], 0),
-            ("kafka: {sizes: {listener: A}}", &[], 0),
-            ("kafka.brokers.listener: A\nkafka.sizes.listener: B", &[], 1),
-            (
-                "kafka: {sizes.listener: B}\nkafka.brokers.listener: A",
-                &[],
-                1,
-            ),
-            ("kafka.brokers.listener: B", &[former], 0),
-            ("", &both, 0),
-        ] {
-            let config = from_file(yaml, variables);
-            assert_eq!(
-                config.brokers().unwrap().listener,
-                "A".parse().ok(),
-                "{yaml}"
-            );
-            assert_eq!(config.warnings.len(), warnings, "{yaml}");
-        }
-    }
-
-    #[test]
     fn protocol_defaults_to_the_safest_that_the_keys_allow() {
         let cases: [(&[&str], &str); 6] = [
             (&[], "PLAINTEXT"),

@@ -1,11 +1,14 @@
 //! Detects environment variables that look like node settings but match none. Unknown keys in the
 //! file and unknown flags are errors, but the environment is shared with other software, so these
-//! only cause a warning.
+//! only cause a warning. The exception is the former name of a setting.
+
+use std::collections::BTreeMap;
 
 use dmq_settings::Setting;
 use dmq_settings::table::{CONTROLLER_PORT, SETTINGS};
 
 use super::sources::Sources;
+use super::{ConfigError, Origin};
 
 const PREFIX: &str = "DMQ_";
 const SECTION: &str = "DMQ_KRAFT_";
@@ -48,8 +51,25 @@ pub fn ignored_variables(sources: &Sources) -> Vec<Ignored> {
 pub(super) fn variables(setting: &Setting) -> impl Iterator<Item = String> + use<> {
     let own = setting.environment_variable();
     let prefixed = (setting.path == CONTROLLER_PORT.path).then(|| format!("DMQ_{own}"));
-    let former = setting.former().map(|it| it.environment_variable());
-    former.into_iter().chain([own]).chain(prefixed)
+    std::iter::once(own).chain(prefixed)
+}
+
+/// Fails if a setting is given under its former name.
+pub(super) fn reject_former_names(
+    environment: &BTreeMap<String, String>,
+) -> Result<(), ConfigError> {
+    for setting in SETTINGS {
+        if let Some(former) = setting.former()
+            && environment.contains_key(&former.environment_variable())
+        {
+            return Err(ConfigError::Renamed {
+                key: former.path.to_owned(),
+                origin: Origin::Environment(former.environment_variable()),
+                current: setting.environment_variable(),
+            });
+        }
+    }
+    Ok(())
 }
 
 /// Whether this is a variable that Kubernetes injects for a Service, such as `DMQ_SERVICE_HOST`,

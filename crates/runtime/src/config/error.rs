@@ -42,6 +42,13 @@ pub enum ConfigError {
         /// A "did you mean" suffix, or empty if no known key is similar.
         hint: String,
     },
+    /// A key or variable has its former name. Ignoring it could drop credentials or TLS.
+    #[error("`{key}` ({origin}) was renamed; use `{current}`")]
+    Renamed {
+        key: String,
+        origin: Origin,
+        current: String,
+    },
     /// A required key is not set.
     #[error("`{key}` is not set; expected {rule}")]
     Missing {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use dmq_api::files::yaml;
+use dmq_files::yaml;
 use dmq_settings::table::SETTINGS;
 use dmq_settings::{Kind, Setting};
 use serde_json::Value;
@@ -52,8 +52,8 @@ fn finish(table: &Table, ignored: &Ignored, file: Option<PathBuf>) -> Result<Con
     let mut config = validate::validate(table, &ignored.empty, file)?;
     config.warnings.extend(ignored.repeated.iter().map(|key| {
         format!(
-            "ignoring one value of `{key}`: the file sets it twice, with dots and nested, or under \
-             its former name; remove one of the two"
+            "ignoring one value of `{key}`: the file sets it twice, with dots and nested; \
+             remove one of the two"
         )
     }));
     Ok(config)
@@ -99,9 +99,6 @@ fn flatten(
         let (value, origin) = (normalize_list(key, tree), origin.clone());
         if value.is_null() {
             ignored.empty.push(key.path.to_owned());
-        } else if path != key.path && table.contains_key(key.path) {
-            // The current name takes precedence over the former one.
-            ignored.repeated.push(key.path);
         } else if table.insert(key.path, RawValue { value, origin }).is_some() {
             ignored.repeated.push(key.path);
         }
@@ -156,6 +153,7 @@ fn read_environment(
     environment: &BTreeMap<String, String>,
     table: &mut Table,
 ) -> Result<(), ConfigError> {
+    environment::reject_former_names(environment)?;
     let named = |key: &'static Setting| environment::variables(key).map(move |name| (key, name));
     for (key, variable) in SETTINGS.iter().flat_map(named) {
         let given = environment.get(&variable);
@@ -225,17 +223,27 @@ pub fn redact_misplaced(text: &str) -> String {
 }
 
 fn find(path: &str) -> Option<&'static Setting> {
-    SETTINGS.iter().find(|key| key.paths().any(|it| it == path))
+    SETTINGS.iter().find(|key| key.path == path)
 }
 
+/// Former sections count too, so that the error for a key in one can name its current path.
 fn is_section(path: &str) -> bool {
-    SETTINGS.iter().flat_map(Setting::paths).any(|key| {
-        key.strip_prefix(path)
+    let former = SETTINGS.iter().filter_map(Setting::former);
+    SETTINGS.iter().copied().chain(former).any(|key| {
+        key.path
+            .strip_prefix(path)
             .is_some_and(|rest| rest.starts_with('.'))
     })
 }
 
 fn unknown(path: &str, origin: Origin) -> ConfigError {
+    if let Some(setting) = Setting::formerly(path) {
+        return ConfigError::Renamed {
+            key: path.to_owned(),
+            origin,
+            current: setting.path.to_owned(),
+        };
+    }
     let last = |path: &str| path.rsplit('.').next().unwrap_or(path).to_lowercase();
     let wanted = last(path).replace(['-', '_'], "");
     let hint = SETTINGS

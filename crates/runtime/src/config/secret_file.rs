@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use dmq_api::files::text;
+use dmq_files::text;
 use dmq_settings::Setting;
 
 use super::file_watcher;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use dmq_api::files::path::expand;
+use dmq_files::path::expand;
 use dmq_metadata::NodeId;
 use dmq_settings::Setting;
 use dmq_settings::table::{

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use dmq_api::files::path;
+use dmq_files::path;
 use dmq_metadata::{ClusterId, NodeId};
 use dmq_settings::table::{CLUSTER_ID, CLUSTER_NODES, ID_MAX, LOG_DIR, NODE_ID, STORE_URL};
 use dmq_settings::{Kind, Setting};

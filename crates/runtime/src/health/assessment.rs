@@ -29,7 +29,7 @@ fn observe<'a>(status: &'a PublishedStatus, details: &'a Details) -> Vec<MemberO
         id,
         state: member_state(status, id, details.contains_key(&id)),
         url: status.contacts.get(&id).and_then(|it| it.url.as_deref()),
-        details: details.get(&id).map(|report| &report.details),
+        details: details.get(&id).map(SelfReport::details),
         database_warnings: details
             .get(&id)
             .map_or(&[], |report| &report.database_warnings),

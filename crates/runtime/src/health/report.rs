@@ -1,17 +1,17 @@
-//! What the controller and the members that poll it report to each other. Older releases read only
-//! the details and the verdict.
+//! What the controller and the members that poll it report to each other.
 
 use std::net::IpAddr;
 
-use dmq_api::peer::MemberDetails;
 use dmq_api::rest::broker_health::BrokerProblem;
 use dmq_api::rest::health::QuorumHealth;
 use dmq_health::OpenPort;
+use dmq_health::quorum::MemberDetails;
 use serde::{Deserialize, Serialize};
 use tonic::metadata::{MetadataMap, MetadataValue};
 
-/// The gRPC metadata with a member's database warnings. [`MemberDetails`] is a released type, and
-/// so cannot get a field for them.
+use crate::peer::proto;
+
+/// The gRPC metadata with a member's database warnings. 0.6.0 sends and reads them there.
 const DATABASE_WARNING: &str = "dmq-database-warning";
 const DATABASE_WARNINGS_MAX: usize = 4;
 /// The gRPC metadata with the fingerprint of a member's key for delegation tokens.
@@ -22,14 +22,14 @@ const OPEN_PORT: &str = "dmq-open-port";
 /// What a member reports about itself.
 #[derive(Clone, Debug, Default)]
 pub struct SelfReport {
-    pub(super) details: MemberDetails,
+    pub(super) details: proto::MemberDetails,
     pub(super) database_warnings: Vec<String>,
     pub(super) token_key: Option<u32>,
     pub(super) open_ports: Vec<OpenPort>,
 }
 
 impl SelfReport {
-    pub fn received(details: MemberDetails, metadata: &MetadataMap) -> Self {
+    pub fn received(details: proto::MemberDetails, metadata: &MetadataMap) -> Self {
         let warnings = metadata.get_all(DATABASE_WARNING).iter();
         let warnings = warnings.filter_map(|warning| warning.to_str().ok().map(str::to_owned));
         let open = metadata.get_all(OPEN_PORT);
@@ -39,6 +39,14 @@ impl SelfReport {
             open_ports: OpenPort::ALL.into_iter().filter(is_open).collect(),
             database_warnings: warnings.take(DATABASE_WARNINGS_MAX).collect(),
             token_key: (metadata.get(TOKEN_KEY)).and_then(|it| it.to_str().ok()?.parse().ok()),
+        }
+    }
+
+    pub(super) fn details(&self) -> MemberDetails<'_> {
+        MemberDetails {
+            version: &self.details.version,
+            certificate_expires_at: self.details.certificate_expires_at,
+            disk_percent_used: self.details.disk_percent_used,
         }
     }
 
@@ -64,11 +72,8 @@ pub struct ControllerReport {
     #[serde(flatten)]
     pub(super) verdict: QuorumHealth,
     /// The typed form of the verdict's problems.
-    #[serde(default)]
     pub(super) findings: Vec<BrokerProblem>,
-    #[serde(default)]
     pub(super) warnings: Vec<BrokerProblem>,
-    #[serde(default)]
     pub(super) broker_addresses: Vec<BrokerAddress>,
 }
 

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use dmq_api::peer as proto;
 use dmq_replica::PinError;
 
 use super::LocalPeer;
 use super::outbound::Connection;
+use super::proto;
 
 /// Timeout for a pin request. The voter only needs one small synced write to respond.
 const PIN_TIMEOUT: Duration = Duration::from_secs(3);

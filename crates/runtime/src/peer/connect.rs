@@ -7,7 +7,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::time::Duration;
 
-use dmq_api::peer::raft_client::RaftClient;
 use dmq_raft::NodeId;
 use http::Uri;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -17,6 +16,7 @@ use tonic::transport::{Channel, Endpoint};
 use tower::{ServiceExt, service_fn};
 
 use super::connection_log::LinkError;
+use super::proto::raft_client::RaftClient;
 use super::socket::Socket;
 use super::tls::PeerTls;
 use super::{CONNECT_TIMEOUT, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX};

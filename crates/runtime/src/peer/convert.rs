@@ -1,12 +1,13 @@
 //! Converts `raft::Message` to and from protobuf. The sender and recipient are not encoded, because
 //! the stream identifies them.
 
-use dmq_api::peer as proto;
 use dmq_raft::{
     AppendResult, Configuration, DirectoryId, Entry, EntryId, EntryKind, LogIndex, MemberId,
     Message, MessageBody, NodeId, Term,
 };
 use proto::message::Body;
+
+use super::proto;
 
 /// Fits 10,000 members. Decoding a configuration can take 16 times its size.
 const CONFIGURATION_BYTES_MAX: usize = 256 << 10;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use dmq_api::peer as proto;
 use dmq_raft::NodeId;
 
 use super::ConvertError;
+use super::proto;
 use crate::config::{NodeAddress, is_host};
 
 /// Maximum number of learned addresses. Members are exempt, so that others cannot crowd them out.

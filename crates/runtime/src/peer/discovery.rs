@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use dmq_api::peer as proto;
 use dmq_raft::MemberId;
 use dmq_replica::Status;
 use futures::future::join_all;
 
 use super::connect::within;
 use super::discovered::{DiscoveredAddresses, LEARNED_MAX, Offer, Peers};
+use super::proto;
 use super::{AddressBook, Connection, Links, LocalPeer};
 use crate::handle::Handle;
 

@@ -1,11 +1,11 @@
 //! Identity checks that every peer call must pass before it reaches the Raft core.
 
-use dmq_api::peer as proto;
 use dmq_metadata::{FeatureLevel, Host, Incarnation, ListenerName};
 use dmq_raft::{MemberId, NodeId};
 use dmq_replica::DriverInput;
 
 use super::convert::{ConvertError, member_from_proto, member_to_proto};
+use super::proto;
 use crate::config::KafkaEndpoint;
 use crate::identity::NodeIdentity;
 

@@ -3,7 +3,6 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use dmq_api::peer::{self as proto, membership_server::Membership, raft_server::Raft};
 use dmq_log::FileDisk;
 use dmq_raft::{LogIndex, MemberId, NodeId};
 use dmq_replica::{Claim, DriverInput};
@@ -18,6 +17,7 @@ use super::handshake::{
     HandshakeError, LocalPeer, check_address, check_hello, incarnation_to_proto,
 };
 use super::inputs::inputs_of;
+use super::proto::{self, membership_server::Membership, raft_server::Raft};
 use super::snapshot_receive::{self, SnapshotReceiver};
 use super::socket::RemoteEnd;
 use super::split_brain;

@@ -1,11 +1,11 @@
 //! Converts a batch of messages (`PeerFrame` in the protocol) into driver inputs.
 
-use dmq_api::peer as proto;
 use dmq_raft::MemberId;
 use dmq_replica::DriverInput;
 
 use super::ConvertError;
 use super::convert::message_from_proto;
+use super::proto;
 use super::report::report_from_proto;
 
 /// Converts a batch from `from` to `to` into its messages, followed by its report if it has one.

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use dmq_api::peer::{self as proto, membership_client::MembershipClient};
 use dmq_metadata::{ClusterId, Incarnation};
 use dmq_raft::NodeId;
 use dmq_replica::ReadRequest;
@@ -12,6 +11,7 @@ use tonic::{Code, Status};
 use super::PeerTls;
 use super::connect::{Target, open_channel, within};
 use super::connection_log::LinkError;
+use super::proto::{self, membership_client::MembershipClient};
 use crate::config::NodeAddress;
 use crate::handle::Handle;
 

@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use dmq_api::peer as proto;
 use dmq_raft::{Entry, LogIndex, MemberId, Message, MessageBody};
 use dmq_replica::{DriverInput, PeerMessage};
 use futures::{Stream, StreamExt, stream};
 
 use super::convert::message_to_proto;
 use super::outbox::{Lane, Outbox};
+use super::proto;
 use super::report::report_to_proto;
 use crate::queue::Sender;
 

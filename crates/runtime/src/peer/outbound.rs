@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use dmq_api::peer::{self as proto, membership_client::MembershipClient, raft_client::RaftClient};
 use dmq_raft::{MemberId, NodeId};
 use dmq_replica::DriverInput;
 use tokio::sync::Notify;
@@ -20,6 +19,7 @@ use super::connection_log::{ConnectionLog, LinkError};
 use super::handshake::check_hello_reply;
 use super::lane::{Filler, LaneBatches};
 use super::outbox::{Lane, Outbox};
+use super::proto::{self, membership_client::MembershipClient, raft_client::RaftClient};
 use super::split_brain;
 use super::{
     AddressBook, LocalPeer, PeerInfo, PeerTls, RECONNECT_BACKOFF_MAX, RECONNECT_BACKOFF_MIN,

@@ -1,11 +1,11 @@
 //! Converts member reports, which peers exchange alongside Raft messages, to and from protobuf.
 
-use dmq_api::peer as proto;
 use dmq_metadata::{FeatureLevel, StateHash};
 use dmq_raft::MemberId;
 use dmq_replica::{MemberReport, ReportRow, StateHashAt};
 
 use super::convert::{ConvertError, index, member_from_proto, member_to_proto};
+use super::proto;
 
 /// Converts the rows of a report. The sender is not encoded, because the stream identifies it.
 pub fn report_to_proto(report: MemberReport) -> Vec<proto::ReportRow> {

@@ -5,8 +5,6 @@ use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use dmq_api::peer::membership_server::MembershipServer;
-use dmq_api::peer::raft_server::RaftServer;
 use futures::stream::unfold;
 use tokio::net::TcpStream;
 use tokio::runtime;
@@ -16,6 +14,8 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Server;
 use tonic::{Request, Status};
 
+use super::proto::membership_server::MembershipServer;
+use super::proto::raft_server::RaftServer;
 use super::socket::{RemoteEnd, Socket};
 use super::tls::PeerTls;
 use super::{

@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use dmq_api::peer as proto;
 use dmq_log::{
     Disk, IncomingSnapshot, SnapshotError, SnapshotInfo, SnapshotOffer, SnapshotStore, crash_point,
 };
@@ -15,6 +14,8 @@ use proto::snapshot_part::Part;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
+
+use super::proto;
 
 /// Capacity of the progress channel. Each transfer sends two replies.
 const PROGRESS_MAX: usize = 4;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use dmq_api::peer as proto;
 use dmq_log::{Disk, SnapshotInfo, SnapshotReader, SnapshotStore};
 use dmq_raft::{Message, MessageBody};
 use futures::{Stream, StreamExt, TryStreamExt};
@@ -13,6 +12,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::convert::message_to_proto;
 use super::outbound::Connection;
+use super::proto;
 use super::{LocalPeer, SNAPSHOT_CHUNK_BYTES};
 
 /// Chunks in flight: one being sent and one read ahead.

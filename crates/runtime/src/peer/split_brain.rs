@@ -1,12 +1,12 @@
 //! Detects rivals during `Hello`. A rival is a node of this cluster whose incarnation has the same
 //! number but a different nonce. Rivals only exchange claims; the driver decides how to react.
 
-use dmq_api::peer as proto;
 use dmq_metadata::Incarnation;
 use dmq_raft::{LogIndex, NodeId};
 use dmq_replica::{Claim, DriverInput, Rival};
 
 use super::handshake::{LocalPeer, PeerInfo, check_hello, check_hello_reply};
+use super::proto;
 
 /// Returns the caller if it is a rival and its `Hello` is otherwise valid.
 pub(super) fn caller(own: &LocalPeer, hello: &proto::HelloRequest) -> Option<(Rival, PeerInfo)> {

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use dmq_api::peer::{self as proto, raft_client::RaftClient};
 use dmq_metadata::{ClusterId, Incarnation};
 use dmq_raft::{Entry, EntryId, EntryKind, LogIndex, Message, MessageBody, NodeId, Term};
 use dmq_replica::{DriverInput, PeerMessage};
@@ -28,6 +27,7 @@ use super::connect::{Target, dial, within};
 use super::connection_log::LinkError;
 use super::inbound::tests::{local_peer, member, service};
 use super::outbound::connect;
+use super::proto::{self, raft_client::RaftClient};
 use super::server::{ConnectionLimits, identify, serve_within};
 use super::{AddressBook, LinkContext, MESSAGE_BYTES_MAX, PeerLink, PeerTls, message_to_proto};
 use crate::config::NodeAddress;

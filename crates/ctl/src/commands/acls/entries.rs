@@ -319,8 +319,14 @@ mod tests {
             ("User: --topic t", "no name"),
             ("User:a --topic t*", "prefixed"),
             ("User:a --topic t;u", "with commas"),
-            ("User:a --topic * --pattern prefixed", "wildcard"),
-            ("User:a --topic t --pattern match", "literal or prefixed"),
+            (
+                "User:a --topic * --resource-pattern-type prefixed",
+                "wildcard",
+            ),
+            (
+                "User:a --topic t --resource-pattern-type match",
+                "literal or prefixed",
+            ),
             ("User:a --group g --operation write", "no operation WRITE"),
             ("User:a --topic t --cluster --producer", "CLUSTER"),
             ("User:a --topic t --allow-host localhost", "IP address"),
@@ -336,17 +342,17 @@ mod tests {
             "--allow-principal User:a --topic orders --operation read",
             "--deny-principal User:a --topic orders --operation write",
             "--allow-principal User:a --topic * --operation describe",
-            "--allow-principal User:b --topic ord --pattern prefixed",
+            "--allow-principal User:b --topic ord --resource-pattern-type prefixed",
         ]
         .map(|flags| added(flags).unwrap())
         .concat();
         for (flags, expected) in [
             ("--topic orders", "orders READ,orders WRITE"),
             ("--topic ord", ""),
-            ("--topic ord --pattern any", "ord ALL"),
-            ("--group orders --pattern match", ""),
+            ("--topic ord --resource-pattern-type any", "ord ALL"),
+            ("--group orders --resource-pattern-type match", ""),
             (
-                "--topic orders --pattern match",
+                "--topic orders --resource-pattern-type match",
                 "orders READ,orders WRITE,* DESCRIBE,ord ALL",
             ),
             ("--topic orders --allow-principal User:a", ""),

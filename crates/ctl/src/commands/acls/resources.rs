@@ -26,7 +26,7 @@ pub(crate) struct Resources {
     #[arg(long, value_name = "PRINCIPAL", value_parser = lists::principals)]
     user_principal: Vec<Names>,
     /// How resource names are matched [default: literal].
-    #[arg(long, value_name = "TYPE", alias = "pattern", ignore_case = true)]
+    #[arg(long, value_name = "TYPE", ignore_case = true)]
     resource_pattern_type: Option<Pattern>,
 }
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use dmq_api::client::ClientError;
 use dmq_api::rest::brokers::{BrokerResponse, HeartbeatRequest, RegisterBrokerRequest};
-use dmq_api::rest::health::PartitionStatusList;
-use dmq_api::rest::kafka::KafkaStatusResponse;
+use dmq_api::rest::kafka::KafkaResponse;
+use dmq_api::rest::summary::PartitionList;
 use dmq_api::rest::topics::UpdatePartitionRequest;
 
 use crate::connect::{Connection, Freshness};
@@ -78,9 +78,9 @@ async fn report(connection: &Connection, epochs: &BTreeMap<u32, u64>) -> anyhow:
 /// fenced between two runs. A small page keeps the heartbeats on time.
 async fn expand_isrs(connection: &Connection, epochs: &BTreeMap<u32, u64>) -> anyhow::Result<()> {
     let path = "/partitions?underReplicated=true&limit=50";
-    let page: PartitionStatusList = connection.read_at(path, Freshness::Latest).await?;
+    let page: PartitionList = connection.read_at(path, Freshness::Latest).await?;
     for status in page.partitions {
-        let partition = status.row.partition;
+        let partition = status.partition;
         let Some((&leader, &epoch)) = partition.leader_id.and_then(|id| epochs.get_key_value(&id))
         else {
             continue;
@@ -93,7 +93,7 @@ async fn expand_isrs(connection: &Connection, epochs: &BTreeMap<u32, u64>) -> an
             isr: Some(partition.replicas),
             ..UpdatePartitionRequest::default()
         };
-        let topic = &status.row.topic_name;
+        let topic = &status.topic_name;
         let update = connection
             .client
             .update_partition(topic, partition.partition_id, &request);
@@ -113,9 +113,9 @@ async fn check_unused(connection: &Connection) -> anyhow::Result<()> {
             real.id
         );
     }
-    let status: KafkaStatusResponse = connection.read_at("/kafka", Freshness::Latest).await?;
+    let status: KafkaResponse = connection.read_at("/kafka", Freshness::Latest).await?;
     ensure!(
-        !status.kafka.enabled,
+        !status.enabled,
         "fake brokers cannot join a Kafka cluster; start a Kafka broker instead"
     );
     Ok(())

@@ -1,6 +1,6 @@
 //! `brokers drain` and `brokers demote`, which take the replicas or the leaders off brokers.
 
-use dmq_api::rest::planning::Goal;
+use dmq_api::rest::plans::Goal;
 
 use crate::connect::Connection;
 use crate::moves::{Flags, Submission, Topics};

@@ -6,7 +6,7 @@ use dmq_api::rest::history::{ClusterEvent, HistoryPage};
 use jiff::Timestamp;
 use tokio::time::sleep;
 
-use super::{cells, describe_gap, end_of, page_after};
+use super::{cells, describe_gap, page_after};
 use crate::connect::Connection;
 use crate::hints::{explain, has_code};
 use crate::output::{Format, line, print_stderr, suppress_notice, write, yaml};
@@ -34,8 +34,8 @@ pub(super) async fn run(
         for event in &page.events {
             print(event, format)?;
         }
-        if let Some(end) = end_of(&page) {
-            end.clone_into(&mut position);
+        if let Some(end) = &page.cursor {
+            position.clone_from(end);
         }
         if page.events.is_empty() {
             sleep(INTERVAL).await;
@@ -47,7 +47,7 @@ pub(super) async fn run(
 async fn next_page(
     mut connection: Connection,
     filter: &str,
-    mut position: &str,
+    position: &str,
 ) -> anyhow::Result<(Connection, HistoryPage)> {
     let (mut is_failing, mut denials) = (false, 0);
     loop {
@@ -64,10 +64,6 @@ async fn next_page(
         if denials == DENIALS_MAX {
             let id = id_of(position);
             return Err(error.context(format!("stopped following; resume with --after {id}")));
-        }
-        // A node of 0.5.0 accepts only an ID.
-        if has_code(&error, "INVALID_PARAMETER") {
-            position = id_of(position);
         }
         if !std::mem::replace(&mut is_failing, true) {
             print_stderr(&format!("Retrying: {}", explain(&error)));

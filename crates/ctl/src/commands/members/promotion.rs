@@ -62,8 +62,8 @@ impl Obstacle {
     fn advice(&self) -> String {
         match self {
             Self::NoAddress { on, of } => format!(
-                "Check that `dmq.kraft.cluster.nodes` on the new node lists a running member. If \
-                 either node runs an older release, upgrade it, or add node {of} to \
+                "Check that `dmq.kraft.cluster.nodes` on the new node lists a running member, \
+                 or add node {of} to \
                  `dmq.kraft.cluster.nodes` on node {on}"
             ),
             Self::Snapshot | Self::Lag(_) => {

@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::batch::{BatchResponse, ElectionItem, ElectionsRequest, OperationResult};
 use dmq_api::rest::log_ends::{LogEndList, ReplicaLogEnd};
-use dmq_api::rest::summary::TopicPartition;
 use dmq_api::rest::topics::ElectionType;
 use http::Method;
 use serde::Serialize;
 
-use super::{list_latest, rows_of};
+use super::{TopicPartition, list_latest, rows_of};
 use crate::commands::topic_lookup;
 use crate::connect::{Connection, Freshness};
 use crate::output::{Format, counted, line, or_dash, print_stderr, write};
@@ -115,11 +114,7 @@ impl Elect {
             (Some(topic), None) => format!("/log-ends?topic={topic}"),
             (None, _) => "/log-ends".to_owned(),
         };
-        // Earlier releases do not have the route.
-        let list = match connection.read_at(&path, Freshness::Latest).await {
-            Err(error) if crate::hints::has_code(&error, "NOT_FOUND") => LogEndList::default(),
-            list => list?,
-        };
+        let list: LogEndList = connection.read_at(&path, Freshness::Latest).await?;
         if let Some(reason) = &list.unknown_reason {
             print_stderr(&format!("warning: the logs are not compared: {reason}."));
         }
@@ -160,7 +155,11 @@ impl Elect {
     async fn selected(&self, connection: &Connection) -> anyhow::Result<Vec<TopicPartition>> {
         let Some(name) = self.topic.as_ref().filter(|_| !self.all) else {
             let all = list_latest(connection, "").await?;
-            return Ok(all.into_iter().map(|status| status.row).collect());
+            let rows = all.into_iter().map(|status| TopicPartition {
+                topic_name: status.topic_name,
+                partition: status.partition,
+            });
+            return Ok(rows.collect());
         };
         let mut rows = rows_of(&topic_lookup::latest(connection, name).await?);
         if let Some(number) = self.partition {

@@ -7,7 +7,7 @@ use anyhow::{bail, ensure};
 use clap::ArgGroup;
 use dmq_api::rest::batch::{BatchResponse, CancelReassignmentsRequest, PartitionItem};
 use dmq_api::rest::jobs::{Job, JobState};
-use dmq_api::rest::planning::{Goal, PlanSpec};
+use dmq_api::rest::plans::{Goal, PlanSpec};
 use dmq_api::rest::progress::{MoveProgress, Wait, WaitReason};
 use http::Method;
 

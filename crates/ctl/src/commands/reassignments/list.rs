@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use dmq_api::rest::health::PartitionStatus;
 use dmq_api::rest::progress::{CopyProgress, MoveProgress, Progress, Wait, WaitReason};
+use dmq_api::rest::summary::PartitionStatus;
 use serde::Serialize;
 
 use crate::commands::{jobs, partitions};
@@ -28,7 +28,7 @@ struct Row {
 
 pub(super) async fn run(connection: &Connection, format: Format) -> anyhow::Result<()> {
     let moving = partitions::list_moving(connection).await?;
-    // The list must also work during an upgrade.
+    // The progress needs the controller, and the list is useful without it.
     let reported = connection
         .read::<Progress>("/reassignments/progress?all=true")
         .await;
@@ -69,7 +69,7 @@ fn rows(moving: Vec<PartitionStatus>, progress: &Progress) -> Vec<Row> {
         .map(|it| ((it.topic_name.as_str(), it.partition_id), it))
         .collect();
     let explain = |status: PartitionStatus| {
-        let (topic, partition) = (status.row.topic_name.as_str(), &status.row.partition);
+        let (topic, partition) = (status.topic_name.as_str(), &status.partition);
         let own = by_key.get(&(topic, partition.partition_id));
         Row {
             waiting_for: own.map_or_default(|it| it.waiting_for.clone()),
@@ -84,11 +84,11 @@ fn rows(moving: Vec<PartitionStatus>, progress: &Progress) -> Vec<Row> {
 fn table(rows: &[Row], format: Format) -> Table {
     let is_wide = format == Format::Wide;
     let rows = rows.iter().map(|row| {
-        let partition = &row.status.row.partition;
+        let partition = &row.status.partition;
         let adding = &partition.adding_replicas;
         let in_sync = adding.len() - without(adding, &partition.isr).len();
         let mut cells = vec![
-            row.status.row.topic_name.clone(),
+            row.status.topic_name.clone(),
             partition.partition_id.to_string(),
             joined(adding),
             joined(&partition.removing_replicas),

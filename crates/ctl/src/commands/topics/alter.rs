@@ -2,7 +2,7 @@
 
 use anyhow::ensure;
 use clap::{ArgGroup, value_parser};
-use dmq_api::rest::planning::Goal;
+use dmq_api::rest::plans::Goal;
 use dmq_api::rest::topics::{CreatePartitionsRequest, TopicResponse, TopicSummary};
 use http::Method;
 

@@ -8,7 +8,6 @@ use serde::Serialize;
 use crate::commands::events;
 use crate::commands::{partitions, topic_lookup};
 use crate::connect::{Connection, Freshness};
-use crate::hints::has_code;
 use crate::output::{Format, key_values, line, time};
 use crate::sizes::{OfTopics, Scope, age_cell, bytes_cell};
 use crate::table::Table;
@@ -57,7 +56,9 @@ pub(super) async fn list(
 pub(super) async fn get(connection: &Connection, name: &str, format: Format) -> anyhow::Result<()> {
     let topic = topic_lookup::get(connection, name).await?;
     let statuses = match format {
-        Format::Table | Format::Wide => partitions::of_topic(connection, &topic).await?,
+        Format::Table | Format::Wide => {
+            partitions::list(connection, &format!("topic={}", topic.topic_name)).await?
+        }
         Format::Json | Format::Yaml | Format::Name => Vec::new(),
     };
     let sizes = OfTopics::read(connection, Scope::PartitionsOf(&topic.topic_name), format).await;
@@ -93,7 +94,7 @@ impl<T> Row<'_, T> {
     }
 }
 
-/// Returns no ranges if the format has no use for them, or the node is too old to report them.
+/// Returns no ranges if the format has no use for them.
 async fn ranges(
     connection: &Connection,
     prefix: &str,
@@ -102,11 +103,9 @@ async fn ranges(
     if format == Format::Name {
         return Ok(ReplicaRanges::default());
     }
-    let path = format!("/replica-ranges?prefix={prefix}");
-    match connection.read(&path).await {
-        Err(error) if has_code(&error, "NOT_FOUND") => Ok(ReplicaRanges::default()),
-        ranges => ranges,
-    }
+    connection
+        .read(&format!("/replica-ranges?prefix={prefix}"))
+        .await
 }
 
 fn describe(size: &TopicSize) -> String {

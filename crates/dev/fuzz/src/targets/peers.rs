@@ -1,11 +1,10 @@
 //! Fuzzes the peer protocol: Raft messages, stream frames, handshakes and snapshot parts.
 
-use dmq_api::peer as proto;
 use dmq_metadata::{ClusterId, FeatureLevel, Incarnation};
 use dmq_runtime::identity::NodeIdentity;
 use dmq_runtime::peer::{
     LocalPeer, Offer, check_address, check_hello, inputs_of, member_from_proto, message_from_proto,
-    message_to_proto, report_from_proto, report_to_proto,
+    message_to_proto, proto, report_from_proto, report_to_proto,
 };
 use prost::Message as _;
 use proto::message::Body;

@@ -40,7 +40,7 @@ fn seeds() -> Vec<Vec<u8>> {
         format!(
             r#"{{"id": 101, "host": "localhost", "port": 8081, "rack": "r", "incarnationId": "{uuid}", "clusterId": "dmq"}}"#
         ),
-        r#"{"brokerId": 1, "host": "::1", "port": 1}"#.to_owned(),
+        r#"{"id": 1, "host": "::1", "port": 1}"#.to_owned(),
         r#"{"brokerEpoch": 7, "currentMetadataIndex": 9, "wantFence": false, "wantShutDown": null}"#.to_owned(),
         r#"{"featureLevel": 1}"#.to_owned(),
         format!(

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use dmq_api::certificates::{explain, explain_rejection};
 use dmq_api::client::{BackupError, BackupFile, Client, ClientError, TlsFlags, normalize_address};
-use dmq_api::files::tokens::TokenFile;
+use dmq_files::tokens::TokenFile;
 use dmq_log::FileDisk;
 use dmq_replica::Backup;
 use dmq_runtime::exit::{Exit, Failure, root_cause};

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use dmq_api::accounts::hash;
+use dmq_files::accounts::hash;
 use dmq_runtime::exit::{Exit, Failure};
 use uuid::Uuid;
 

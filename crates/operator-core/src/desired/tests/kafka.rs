@@ -234,9 +234,9 @@ fn broker_connection_adds_only_variables_and_optional_secrets() {
     };
     let file = "/etc/dmq-kafka-sizes/sasl-password-file";
     let variables = json!([
-        {"name": "DMQ_KAFKA_SIZES_LISTENER", "value": "BROKER"},
-        {"name": "DMQ_KAFKA_SIZES_SASL_USER", "value": "dmq"},
-        {"name": "DMQ_KAFKA_SIZES_SASL_PASSWORD_FILE", "value": file},
+        {"name": "DMQ_KAFKA_BROKERS_LISTENER", "value": "BROKER"},
+        {"name": "DMQ_KAFKA_BROKERS_SASL_USER", "value": "dmq"},
+        {"name": "DMQ_KAFKA_BROKERS_SASL_PASSWORD_FILE", "value": file},
     ]);
     assert_eq!(added("/spec/containers/0/env"), variables);
     let mount =
@@ -251,7 +251,29 @@ fn broker_connection_adds_only_variables_and_optional_secrets() {
     assert_eq!(template(&cluster, off), without);
 }
 
-/// Nodes of 0.4.0 read only the former variables.
+#[test]
+fn only_an_image_of_the_previous_release_gets_the_former_variables() {
+    let digest = format!("sha256:{}", "0".repeat(64));
+    for (version, image, expected) in [
+        ("0.6.0", json!({}), "SIZES"),
+        ("0.7.0", json!({"tag": "v0.6.1"}), "SIZES"),
+        ("0.7.0", json!({}), "BROKERS"),
+        ("0.7.0-rc.1", json!({}), "BROKERS"),
+        ("0.6.0", json!({"tag": "0.7.0"}), "BROKERS"),
+        ("0.6.0", json!({"tag": "latest"}), "BROKERS"),
+        ("0.6.0", json!({"digest": digest}), "BROKERS"),
+    ] {
+        let mut cluster = with_sizes(json!({}), "listener=A");
+        cluster.spec.version = Some(version.to_owned());
+        cluster.spec.image = serde_json::from_value(image.clone()).unwrap();
+        let pod = template(&cluster, LISTENING).to_string();
+        for section in ["SIZES", "BROKERS"] {
+            let has_variable = pod.contains(&format!("DMQ_KAFKA_{section}_LISTENER"));
+            assert_eq!(has_variable, section == expected, "{version} {image}");
+        }
+    }
+}
+
 #[test]
 fn current_key_names_give_the_same_pods_and_override_the_former_ones() {
     let former = with_sizes(json!({}), "listener=A sasl-user=dmq sasl-password-file=a/b");

@@ -75,7 +75,7 @@ fn invalid_images_and_versions_are_rejected() {
     let spec = |spec: Value| with("minimal", json!({ "spec": spec }));
     assert_invalid(
         &spec(json!({ "version": "latest" })),
-        &["spec.version", "'latest'", "0.1.0"],
+        &["spec.version", "'latest'", "0.7.0"],
     );
     assert_invalid(
         &spec(json!({ "image": { "repository": "a b" } })),

@@ -1,7 +1,7 @@
 //! Tests of the changes that a `DmqTopic` asks for.
 
 use dmq_api::rest::jobs::{Job, JobRequest, JobState};
-use dmq_api::rest::planning::{Goal, Plan};
+use dmq_api::rest::plans::{Goal, Plan};
 use dmq_crd::{DmqTopic, DmqTopicStatus};
 use serde_json::{Value, json};
 

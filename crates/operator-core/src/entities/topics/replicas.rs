@@ -1,7 +1,7 @@
 //! Changes a topic's replication factor with a job.
 
 use dmq_api::rest::jobs::{Job, JobRequest, JobState};
-use dmq_api::rest::planning::{Goal, Plan, PlanSpec};
+use dmq_api::rest::plans::{Goal, Plan, PlanSpec};
 use dmq_crd::topic::ReplicasJob;
 use dmq_crd::{DmqTopic, DmqTopicStatus};
 
@@ -114,7 +114,7 @@ pub fn job_request(mut request: JobRequest, preview: Plan) -> Result<JobRequest,
         let message = format!("The job cannot start yet: {}", preview.warnings.join("; "));
         return Err(Verdict::reconciling(reason::WAITING_FOR_BROKERS, message));
     }
-    request.moves = Some(preview.moves.into_iter().map(|it| it.step).collect());
+    request.moves = Some(preview.moves);
     Ok(request)
 }
 

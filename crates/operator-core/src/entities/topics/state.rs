@@ -5,9 +5,9 @@ use std::ops::RangeInclusive;
 
 use dmq_api::rest::changes::{ChangeEvent, ChangedRow};
 use dmq_api::rest::configs::ConfigsResponse;
-use dmq_api::rest::health::ClusterSummary;
 use dmq_api::rest::jobs::Job;
 use dmq_api::rest::replica_ranges::ReplicaRanges;
+use dmq_api::rest::summary::Summary;
 use dmq_api::rest::topics::TopicResponse;
 
 use super::MIN_ISR;
@@ -44,9 +44,9 @@ impl Topics {
 
     /// Leaves out a topic that was created or deleted between the responses. It then looks missing,
     /// and the controller rejects its creation if it is not.
-    pub fn new(snapshot: ChangeEvent, summary: &ClusterSummary, ranges: &ReplicaRanges) -> Self {
+    pub fn new(snapshot: ChangeEvent, summary: &Summary, ranges: &ReplicaRanges) -> Self {
         let rows = summary.topics.iter();
-        let rows: BTreeMap<_, _> = rows.map(|it| (it.health.topic.topic_id, it)).collect();
+        let rows: BTreeMap<_, _> = rows.map(|row| (row.topic.topic_id, row)).collect();
         let narrow = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         let mut by_name = BTreeMap::new();
         for change in snapshot.changes {
@@ -62,24 +62,24 @@ impl Topics {
             let Some(row) = rows.get(&topic_id) else {
                 continue;
             };
-            let factor = row.health.topic.replication_factor;
+            let factor = row.topic.replication_factor;
             let replicas = match ranges.topics.get(&topic_name) {
                 Some(range) => narrow(range.min)..=narrow(range.max),
                 None => factor..=factor,
             };
             let topic = Topic {
                 id: topic_id.to_string(),
-                partitions: row.health.topic.num_partitions,
+                partitions: row.topic.num_partitions,
                 replicas,
                 configs,
                 is_reassigning: row.reassigning_partitions > 0,
-                is_under_replicated: row.health.under_replicated_partitions > 0,
+                is_under_replicated: row.under_replicated_partitions > 0,
             };
             by_name.insert(topic_name, topic);
         }
         Self {
-            cluster_id: snapshot.cluster_id,
-            incarnation: snapshot.incarnation,
+            cluster_id: Some(snapshot.cluster_id),
+            incarnation: Some(snapshot.incarnation),
             by_name,
             ..Self::default()
         }

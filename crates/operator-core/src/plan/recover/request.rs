@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 
-use dmq_api::rest::quorum::QuorumResponse;
 use dmq_crd::Reason;
 use dmq_crd::names::annotation::RECOVER_QUORUM;
 
@@ -28,8 +27,6 @@ struct Survivor<'a> {
     pod: &'a Pod,
     /// Term and index of its last log entry.
     last: (u64, u64),
-    /// Its release does not support `recover --incarnation`.
-    is_old: bool,
 }
 
 /// Returns all survivors, most recent log first.
@@ -48,19 +45,12 @@ fn survivors<'a>(view: &View<'a>) -> Vec<Survivor<'a>> {
             Some(Survivor {
                 ordinal: *ordinal,
                 pod: view.pod(*ordinal)?,
-                last: last_entry(&member.quorum),
-                is_old: member.quorum.last_term.is_none(),
+                last: (member.quorum.last_term, member.quorum.last_index),
             })
         })
         .collect();
     survivors.sort_by_key(|survivor| (Reverse(survivor.last), survivor.ordinal));
     survivors
-}
-
-/// Returns the term and index of the last log entry. Older releases do not report that term, so the
-/// node's current term is used as an upper bound.
-fn last_entry(quorum: &QuorumResponse) -> (u64, u64) {
-    (quorum.last_term.unwrap_or(quorum.term), quorum.last_index)
 }
 
 /// Explains how to recover if the majority does not return: the ranked survivors, what would be
@@ -177,13 +167,6 @@ fn check<'a>(view: &View<'a>, request: &Request<'_>) -> Result<&'a Pod, String> 
         return rejected(format!(
             "pod {} is missing writes that {} has",
             chosen.pod.name, best.pod.name
-        ));
-    }
-    if chosen.is_old {
-        return Err(format!(
-            "pod {} runs a release that the operator cannot recover. Recover it manually, \
-             following the documentation for that release",
-            chosen.pod.name
         ));
     }
     let mut others = view.observed.pods.values();

@@ -176,7 +176,7 @@ fn edit(world: &mut World, event: &Event) -> bool {
         Event::Template(number) if *number < 2 => world.configure(&format!("broken-{number}")),
         Event::Template(number) => world.configure(&format!("good-{number}")),
         Event::Version(number) => {
-            let version = ["0.2.9", "0.3.0", "0.3.1", "0.4.0", "0.5.0"][usize::from(*number)];
+            let version = ["1.2.9", "1.3.0", "1.3.1", "1.4.0", "1.5.0"][usize::from(*number)];
             world.edit(|spec| spec.version = Some(version.to_owned()));
         }
         Event::Replicas(replicas) => world.edit(|spec| spec.replicas = *replicas),

@@ -367,7 +367,7 @@ pub(super) fn settings() -> Arc<Settings> {
         postgres_image: "example.test/postgres:15".to_owned(),
         operator_image: "registry.example/dmq-operator:0.1.0".to_owned(),
         cluster_domain: "cluster.local".to_owned(),
-        version: "0.3.0".to_owned(),
+        version: "1.3.0".to_owned(),
         operator_namespace: "dmq-system".to_owned(),
         egress: Egress::default(),
     })

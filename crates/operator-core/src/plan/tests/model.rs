@@ -175,7 +175,7 @@ impl World {
         cluster.metadata.uid = Some(Uuid::from_u128(7).to_string());
         cluster.metadata.generation = Some(1);
         cluster.spec.replicas = replicas;
-        cluster.spec.version = Some("0.3.0".to_owned());
+        cluster.spec.version = Some("1.3.0".to_owned());
         cluster.spec.update_strategy.progress_deadline_seconds = 60;
         cluster.spec.update_strategy.min_ready_seconds = 3;
         cluster.spec.recovery.replace_after_seconds = 30;

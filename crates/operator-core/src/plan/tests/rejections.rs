@@ -175,7 +175,7 @@ fn resize_rejection_names_field_and_previous_size() {
 
 #[test]
 fn downgrade_or_skipped_release_requires_annotation() {
-    for version in ["0.2.9", "0.5.0", "2.0.0"] {
+    for version in ["1.2.9", "1.5.0", "3.0.0"] {
         let fixture = Fixture::running(3).spec(|spec| spec.version = Some(version.to_owned()));
         let plan = fixture.plan();
         assert_eq!(rejected(&plan), ["UpgradeRejected"], "{version}");
@@ -196,7 +196,7 @@ fn downgrade_or_skipped_release_requires_annotation() {
 
 #[test]
 fn next_release_is_rolled_out() {
-    for version in ["0.3.0", "0.3.9", "0.4.0"] {
+    for version in ["1.3.0", "1.3.9", "1.4.0"] {
         let plan = Fixture::running(3)
             .spec(|spec| spec.version = Some(version.to_owned()))
             .plan();
@@ -215,10 +215,10 @@ fn unfinished_upgrade_can_be_reverted() {
         .members
         .get_mut(&2)
         .expect("member exists")
-        .version = "0.4.0".to_owned();
+        .version = "1.4.0".to_owned();
     assert!(rejected(&fixture.plan()).is_empty());
     for member in fixture.observed.members.values_mut() {
-        member.version = "0.4.0".to_owned();
+        member.version = "1.4.0".to_owned();
     }
     assert_eq!(
         rejected(&fixture.plan()),

@@ -96,8 +96,6 @@ fn peer_tls_is_default_only_for_new_quorums() {
     without_pods.observed.stateful_set = None;
     without_pods.observed.pods.clear();
     assert_eq!(mode(without_pods, Peers), None);
-    let old = Fixture::created(3).spec(|spec| spec.version = Some("0.0.9".to_owned()));
-    assert_eq!(mode(old, Peers), None);
 }
 
 #[test]
@@ -124,14 +122,6 @@ fn new_quorum_waits_for_certificate_before_creating_pods() {
         quorum.observed.security.template.unwrap().peers,
         TlsMode::Required
     );
-}
-
-#[test]
-fn tls_stays_permissive_while_a_member_does_not_support_it() {
-    let mut quorum = TlsModel::with("peers: {}");
-    quorum.observed.members.get_mut(&1).unwrap().quorum.security = None;
-    assert_eq!(protection(&quorum.observed).peers, TlsMode::Permissive);
-    assert_eq!(condition(&quorum).0, "False CertificateUnusable");
 }
 
 #[test]

@@ -184,17 +184,17 @@ fn image(pods: &str, tag: &str) -> Fixture {
 
 #[test]
 fn image_tag_is_checked_like_a_version() {
-    for tag in ["0.2.9", "v0.2.9", "0.2.9-alpine", "0.5.0"] {
-        let plan = image("0.3.0", tag).plan();
+    for tag in ["1.2.9", "v1.2.9", "1.2.9-alpine", "1.5.0"] {
+        let plan = image("1.3.0", tag).plan();
         assert_eq!(plan.report.rejected.len(), 1, "{tag}");
         assert_eq!(plan.report.rejected[0].reason, Reason::UpgradeRejected);
         assert!(!applies(&plan), "{tag}");
     }
-    for tag in ["0.3.0", "0.4.0", "latest", "nightly_2026-11-23"] {
-        assert!(applies(&image("0.3.0", tag).plan()), "{tag}");
+    for tag in ["1.3.0", "1.4.0", "latest", "nightly_2026-11-23"] {
+        assert!(applies(&image("1.3.0", tag).plan()), "{tag}");
     }
     assert!(
-        applies(&image("0.2.9", "0.2.9").plan()),
+        applies(&image("1.2.9", "1.2.9").plan()),
         "a pod already runs this image"
     );
 }
@@ -215,10 +215,10 @@ fn version_of_a_digest_pinned_image_is_checked_on_the_first_new_pod() {
             .annotated(annotation::ALLOW_UNSAFE_UPGRADE, allowed)
             .plan()
     };
-    for version in ["0.3.0", "0.4.0"] {
+    for version in ["1.3.0", "1.4.0"] {
         assert_eq!(first(version, "").deletes(), Some("meta-1"), "{version}");
     }
-    for version in ["0.2.0", "0.5.0"] {
+    for version in ["1.2.0", "1.5.0"] {
         let plan = first(version, "");
         assert!(plan.is_harmless());
         assert_eq!(plan.stalled(), Some("UpgradeRejected"), "{version}");
@@ -229,6 +229,41 @@ fn version_of_a_digest_pinned_image_is_checked_on_the_first_new_pod() {
             "{version}"
         );
     }
+}
+
+#[test]
+fn quorum_of_an_unsupported_release_is_left_unchanged() {
+    let on = |version: &str| {
+        let mut fixture = Fixture::running(3).new_template();
+        fixture = fixture.spec(|spec| spec.version = Some("0.6.0".to_owned()));
+        for member in fixture.observed.members.values_mut() {
+            member.version = version.to_owned();
+        }
+        fixture.status(|status| status.version = Some(version.to_owned()))
+    };
+    let mut unresponsive = on("0.5.9").leaderless();
+    unresponsive.observed.members.clear();
+    let overridden = on("0.5.9").annotated(annotation::ALLOW_UNSAFE_UPGRADE, "true");
+    for fixture in [on("0.5.9"), unresponsive, overridden] {
+        let plan = fixture.plan();
+        assert_eq!(plan.stalled(), Some("UpgradeRejected"));
+        assert!(
+            plan.message().contains("Install operator 0.6.0"),
+            "{plan:?}"
+        );
+        assert!(plan.is_harmless() && !applies(&plan), "{plan:?}");
+        assert!(!plan.actions.contains(&Action::ApplyOwnedResources));
+    }
+    assert_eq!(on("0.6.0").plan().deletes(), Some("meta-2"));
+}
+
+#[test]
+fn unsupported_release_is_not_started() {
+    let created = Fixture::created(3).spec(|spec| spec.version = Some("0.5.0".to_owned()));
+    let plan = created.plan();
+    assert_eq!(plan.stalled(), Some("UpgradeRejected"));
+    assert!(plan.message().contains("requires 0.6.0 or later"));
+    assert!(plan.at(Stage::Blocked) && !applies(&plan), "{plan:?}");
 }
 
 #[test]

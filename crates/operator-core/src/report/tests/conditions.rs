@@ -450,13 +450,13 @@ fn projection_condition_is_unchanged_if_a_member_does_not_respond() {
 
 #[test]
 fn version_mismatch_is_reported_while_up_to_date_stays_true() {
-    let reconcile = running().spec(|spec| spec.version = Some("0.1.1".to_owned()));
+    let reconcile = running().spec(|spec| spec.version = Some("1.1.1".to_owned()));
     let status = reconcile.status(None);
     assert_eq!(summary(&status, UP_TO_DATE), "True AsExpected");
     assert!(
         condition(&status, UP_TO_DATE)
             .message
-            .contains("version 0.1.0, not 0.1.1")
+            .contains("version 1.1.0, not 1.1.1")
     );
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::{MemberResponse, ProjectionResponse, QuorumResponse};
+use dmq_api::rest::security::SecurityResponse;
 use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterSpec, DmqMetadataClusterStatus, Reason};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -180,7 +181,7 @@ pub(super) fn running() -> Reconcile {
         postgres_image: "docker.io/library/postgres:15".to_owned(),
         operator_image: "registry.example/dmq-operator:0.1.0".to_owned(),
         cluster_domain: "cluster.local".to_owned(),
-        version: "0.1.0".to_owned(),
+        version: "1.1.0".to_owned(),
         operator_namespace: "dmq-system".to_owned(),
         egress: Egress::default(),
     };
@@ -314,7 +315,7 @@ fn member(ordinal: i32) -> Member {
     let id = u32::try_from(ordinal + 1).expect("a non-negative ordinal");
     Member {
         quorum: view(id, 3),
-        version: "0.1.0".to_owned(),
+        version: "1.1.0".to_owned(),
         post_restart: None,
     }
 }
@@ -347,7 +348,7 @@ fn view(id: u32, term: u64) -> QuorumResponse {
         term,
         commit_index: 40,
         last_index: 40,
-        last_term: Some(3),
+        last_term: 3,
         durable_index: 40,
         applied_index: 40,
         log_start_index: 0,
@@ -368,7 +369,7 @@ fn view(id: u32, term: u64) -> QuorumResponse {
         transferring_to: None,
         ready: true,
         stopping: false,
-        security: None,
+        security: SecurityResponse::default(),
         disk: None,
         nodes: Vec::new(),
         alarms: Vec::new(),

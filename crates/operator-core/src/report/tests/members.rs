@@ -97,7 +97,7 @@ fn missing_member_keeps_its_directory_id_and_version() {
         (row.id, row.directory_id.as_str()),
         (3, directory(3).to_string().as_str())
     );
-    assert_eq!(row.version.as_deref(), Some("0.1.0"));
+    assert_eq!(row.version.as_deref(), Some("1.1.0"));
     assert_eq!(
         (row.role, row.ready, row.healthy),
         (Role::Follower, false, false)

@@ -87,7 +87,7 @@ fn apply_deviation(mut reconcile: Reconcile, deviation: &Deviation) -> Reconcile
         Deviation::Rejected => reconcile.rejected("ScaleRejected", "Set it back."),
         Deviation::Progress => reconcile.progress("RollingUpdate", "On its way."),
         Deviation::Suspend => reconcile.spec(|spec| spec.suspend = true),
-        Deviation::Version => reconcile.spec(|spec| spec.version = Some("0.2.0".to_owned())),
+        Deviation::Version => reconcile.spec(|spec| spec.version = Some("1.2.0".to_owned())),
         Deviation::Unready(pod)
         | Deviation::Terminating(pod)
         | Deviation::Updated(pod)

@@ -20,6 +20,7 @@ fn with_unreachable_leader() -> Observation {
         "appliedIndex": 9, "logStartIndex": 0, "projection": projection, "membershipIndex": 7, "committedMembershipIndex": 7,
         "voters": [], "outgoingVoters": null, "observers": [], "maxFollowerLag": null, "maxFollowerLagTimeMs": null,
         "transferringTo": null, "ready": true, "stopping": false, "alarms": [],
+        "lastTerm": 1, "security": dmq_api::rest::security::SecurityResponse::default(), "nodes": [],
     });
     let mut observation = observation([true; 3]);
     observation.state.leader = Some(Leader {

@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde_json::json;
 
-use super::legacy::{OLDER_OPERATOR, RECHECK_INTERVAL};
 use super::*;
 use crate::fixture::{Api, failure};
 
@@ -52,32 +51,6 @@ fn unrenewed_lease_expires_after_duration_plus_grace() {
         lives(Some(&lease(2)), 79 * second),
         "the Lease was recreated"
     );
-}
-
-#[test]
-fn older_operator_is_detected_when_it_clears_the_status_field() {
-    let ownership = Ownership::default();
-    let began = Instant::now();
-    let check = |uid: &str, names_this: bool, after: Duration| {
-        ownership.earlier_version(&key(), Some(uid.to_owned()), names_this, began + after)
-    };
-    let second = Duration::from_secs(1);
-    assert_eq!(
-        check("u", false, Duration::ZERO),
-        None,
-        "no operator manages the resource yet"
-    );
-    assert_eq!(check("u", true, second), None);
-    assert_eq!(
-        check("u", false, 2 * second),
-        Some(newly_detected(OLDER_OPERATOR))
-    );
-    let known = check("u", false, 3 * second).unwrap();
-    assert!(!known.is_new);
-    assert_eq!(check("u", false, 2 * second + RECHECK_INTERVAL), None);
-    // A recreated resource starts without `status.operator`.
-    assert_eq!(check("u", true, second), None);
-    assert_eq!(check("v", false, 2 * second), None);
 }
 
 #[tokio::test]

@@ -107,10 +107,11 @@ impl Stored {
     fn read(&self, route: &str) -> Value {
         match route {
             "brokers" => json!([{}]),
-            "kafka" => json!(KafkaResponse {
-                is_controller: true,
-                ..KafkaResponse::default()
-            }),
+            "kafka" => {
+                let mut kafka = KafkaResponse::default();
+                kafka.is_controller = true;
+                json!(kafka)
+            }
             "authorizers" => {
                 json!({"enabled": [0], "disabled": self.brokers_without_authorizer, "unknown": []})
             }

@@ -61,6 +61,7 @@ impl FakeNode {
             "membershipIndex": 1, "committedMembershipIndex": 1, "voters": voters, "observers": [],
             "maxFollowerLag": null, "maxFollowerLagTimeMs": null, "transferringTo": null,
             "ready": true, "stopping": false, "alarms": [],
+            "lastTerm": 1, "security": dmq_api::rest::security::SecurityResponse::default(), "nodes": [],
         })
     }
 }

@@ -265,6 +265,7 @@ fn quorum_response(id: u32) -> Value {
         "membershipIndex": 1, "committedMembershipIndex": 1, "voters": voters, "observers": [],
         "maxFollowerLag": null, "maxFollowerLagTimeMs": null, "transferringTo": null,
         "ready": true, "stopping": false, "alarms": [],
+        "lastTerm": 1, "security": dmq_api::rest::security::SecurityResponse::default(), "nodes": [],
     })
 }
 
@@ -272,7 +273,7 @@ fn node(id: u32) -> axum::Router {
     let controller = json!({
         "isLeader": id == 2, "leaderId": 2, "leaderUrl": null, "term": 4, "state": "FOLLOWER", "nodeId": id,
         "clusterId": "c", "incarnation": "1", "commitIndex": 42, "appliedIndex": 42, "projectedIndex": 42,
-        "featureLevel": 1, "version": "0.1.0", "alarms": [],
+        "featureLevel": 1, "version": "0.7.0", "alarms": [],
         "controllerId": null, "controllerUrl": null, "controllerTerm": 4, "timestamp": 0,
     });
     let json = |body: Value| axum::routing::get(async move || axum::Json(body));

@@ -47,8 +47,8 @@ impl History {
         ChangeEvent {
             kind,
             index: index.0,
-            cluster_id: Some(self.cluster_id.clone()),
-            incarnation: Some(self.incarnation.clone()),
+            cluster_id: self.cluster_id.clone(),
+            incarnation: self.incarnation.clone(),
             controller_id: None,
             error: None,
             changes: Vec::new(),

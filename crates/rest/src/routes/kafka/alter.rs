@@ -6,10 +6,10 @@ use std::fmt::Display;
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::kafka::{
-    AclChangeReport, AlterAclsRequest, AlterAclsResponse, AlterQuotasRequest, AlterQuotasResponse,
-    KafkaAcl, canonical_host,
+    AlterAclsRequest, AlterAclsResponse, AlterQuotasRequest, AlterQuotasResponse, KafkaAcl,
+    canonical_host,
 };
-use dmq_api::rest::query::{Consistency, TryWriteQuery};
+use dmq_api::rest::query::TryWriteQuery;
 use dmq_api::rest::topics::ConfigValue;
 use dmq_api::status::Code;
 use dmq_kafka::auth::{ANY_RESOURCE, Policy, closed_by};
@@ -19,9 +19,10 @@ use dmq_metadata::kafka::{
     ResourceType,
 };
 use dmq_metadata::{AlterAcls, Command, Image, QuotaEdit, QuotaUpdate, Reply};
+use dmq_replica::ReadRequest;
 
 use crate::error::ApiError;
-use crate::extract::{Write, read_request};
+use crate::extract::{LINEARIZABLE, Write, timeout};
 use crate::openapi::{AuthErrors, IdempotencyKey, WriteErrors};
 use crate::routes::submit::submit_or_dry_run;
 use crate::state::App;
@@ -36,7 +37,7 @@ const NAMED_RESOURCES_MAX: usize = 10;
     request_body = AlterAclsRequest, security(("adminToken" = [])),
     params(TryWriteQuery, IdempotencyKey),
     responses(
-        (status = 200, description = "The ACLs were updated", body = AclChangeReport),
+        (status = 200, description = "The ACLs were updated", body = AlterAclsResponse),
         AuthErrors,
         (status = 422, description = "An ACL is invalid, the first ACL would lock out the brokers, or the cluster does not serve Kafka"),
         WriteErrors,
@@ -47,8 +48,10 @@ pub(super) async fn alter_acls(
     write: Write<TryWriteQuery, AlterAclsRequest>,
 ) -> Result<Response, ApiError> {
     let alter = parse_acls(&write.body)?;
-    let latest = Some(Consistency::Linearizable);
-    let freshness = read_request(latest, None, write.query.timeout_ms)?;
+    let freshness = ReadRequest {
+        wait: timeout(write.query.timeout_ms)?,
+        ..LINEARIZABLE
+    };
     let view = app.handle.read(freshness).await?;
     let policy = app.kafka.as_ref().map(|kafka| kafka.policy.clone());
     let policy = policy.unwrap_or_default();
@@ -58,11 +61,11 @@ pub(super) async fn alter_acls(
     let warnings = Vec::from_iter(lockout_warning(&alter.create, &policy, &view.image));
     let show = |reply: &Reply| match *reply {
         Reply::KafkaUpdated(changed) => {
-            let change = AlterAclsResponse {
-                changed,
-                authorizer_enabled,
-            };
-            Some(AclChangeReport::new(change, warnings))
+            let mut response = AlterAclsResponse::default();
+            response.changed = changed;
+            response.authorizer_enabled = authorizer_enabled;
+            response.warnings = warnings;
+            Some(response)
         }
         _ => None,
     };

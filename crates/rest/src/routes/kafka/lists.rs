@@ -5,13 +5,14 @@ use axum::response::Response;
 use dmq_api::rest::kafka::{
     KafkaAcl, KafkaAclList, KafkaQuota, KafkaQuotaList, ListAclsQuery, ListQuotasQuery,
 };
+use dmq_api::rest::query::ReadQuery;
 use dmq_metadata::Property;
 use dmq_metadata::kafka::{Acl, Quota, ResourceType};
 use utoipa_axum::routes;
 
 use super::alter;
 use crate::error::ApiError;
-use crate::extract::{Params, read_request};
+use crate::extract::Read;
 use crate::http::respond;
 use crate::openapi::{ReadErrors, StateNotRetained, ValidationFailed};
 use crate::routes::topics::page_length;
@@ -30,7 +31,7 @@ pub(super) fn routes() -> [Routes; 2] {
 /// Lists Kafka's ACLs, ordered by resource, one page at a time.
 #[utoipa::path(
     get, path = "/kafka/acls", tag = "cluster", operation_id = "listKafkaAcls",
-    params(ListAclsQuery),
+    params(ReadQuery, ListAclsQuery),
     responses(
         (status = 200, description = "A page of ACLs", body = KafkaAclList),
         StateNotRetained,
@@ -40,12 +41,11 @@ pub(super) fn routes() -> [Routes; 2] {
 )]
 async fn list_acls(
     State(app): State<App>,
-    Params(query): Params<ListAclsQuery>,
+    Read { freshness, query }: Read<ListAclsQuery>,
 ) -> Result<Response, ApiError> {
     let page = Page::parse(query.limit, query.after.as_deref())?;
     let kind = query.resource_type.as_deref();
     let kind = kind.map(resource_type).transpose()?;
-    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app
         .retained_views
         .view(&app.handle, freshness, query.pin, query.at_index)
@@ -63,7 +63,7 @@ async fn list_acls(
 /// Lists Kafka's client quotas, ordered by entity, one page at a time.
 #[utoipa::path(
     get, path = "/kafka/quotas", tag = "cluster", operation_id = "listKafkaQuotas",
-    params(ListQuotasQuery),
+    params(ReadQuery, ListQuotasQuery),
     responses(
         (status = 200, description = "A page of quotas", body = KafkaQuotaList),
         StateNotRetained,
@@ -73,10 +73,9 @@ async fn list_acls(
 )]
 async fn list_quotas(
     State(app): State<App>,
-    Params(query): Params<ListQuotasQuery>,
+    Read { freshness, query }: Read<ListQuotasQuery>,
 ) -> Result<Response, ApiError> {
     let page = Page::parse(query.limit, query.after.as_deref())?;
-    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app
         .retained_views
         .view(&app.handle, freshness, query.pin, query.at_index)

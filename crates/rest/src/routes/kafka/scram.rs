@@ -19,7 +19,7 @@ use utoipa_axum::routes;
 
 use super::alter::{one_of, parse_each};
 use crate::error::ApiError;
-use crate::extract::{Params, Write, freshness};
+use crate::extract::{Read, Write};
 use crate::openapi::{AuthErrors, IdempotencyKey, ReadErrors, WriteErrors};
 use crate::routes::submit::submit_or_dry_run;
 use crate::routes::summary::scan;
@@ -46,11 +46,11 @@ pub(super) fn routes() -> Routes {
 )]
 async fn list_credentials(
     State(app): State<App>,
-    Params(query): Params<ReadQuery>,
+    Read { freshness, .. }: Read,
 ) -> Result<Response, ApiError> {
     let policy = app.kafka.as_ref().map(|kafka| kafka.policy.clone());
     let policy = policy.unwrap_or_default();
-    let view = app.handle.read(freshness(&query)?).await?;
+    let view = app.handle.read(freshness).await?;
     scan(view, move |image| list(image, &policy)).await
 }
 
@@ -82,7 +82,7 @@ fn list(image: &Image, policy: &Policy) -> ScramCredentialList {
             brokers.contains(ANYONE) || brokers.contains(&format!("User:{}", credential.user.name));
         info.user = credential.user.name;
         info.iterations = credential.iterations;
-        info.salt_digest = Some(salt_digest(&credential.salt));
+        info.salt_digest = salt_digest(&credential.salt);
         list.credentials.push(info);
     }
     // The image orders names together with a separator, which puts `ann` after `anna`.

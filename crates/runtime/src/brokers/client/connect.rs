@@ -113,7 +113,7 @@ impl Client {
         while let Some(request) = check.request()? {
             let response = exchange(&mut connection.stream, &request, OPENING_BYTES_MAX).await?;
             match check.receive(&response) {
-                // The ACLs that 0.4.0 asked for lack this right, and an upgrade must not end the
+                // An administrator has named this listener, so a missing ACL must not end the
                 // comparison of logs.
                 Err(ClientError::IdentityDenied) if !self.config.is_automatic() => {
                     lock(&self.unconfirmed).insert(broker);

@@ -680,3 +680,27 @@ fn misplaced_connection_string_is_not_quoted() {
         }
     }
 }
+
+#[test]
+fn former_key_name_is_rejected_with_the_current_one() {
+    let rejection = |yaml: &str, environment: &[(&str, &str)], flags: &[(&str, &str)]| {
+        let loaded = read_with(&format!("{THREE}{yaml}"), environment, flags);
+        loaded.unwrap_err().to_string()
+    };
+    let advice = "was renamed; use `kafka.brokers.sasl-user`";
+    for yaml in [
+        "kafka.sizes.sasl-user: a",
+        "kafka: {sizes: {sasl-user: a}}",
+        "kafka: {brokers.sasl-user: a, sizes.sasl-user: a}",
+    ] {
+        let error = rejection(yaml, &[], &[]);
+        assert!(error.ends_with(advice), "{error}");
+    }
+    let error = rejection("", &[], &[("kafka.sizes.sasl-user", "a")]);
+    assert!(error.ends_with(advice), "{error}");
+    assert_eq!(
+        rejection("", &[("DMQ_KAFKA_SIZES_SASL_USER", "a")], &[]),
+        "`kafka.sizes.sasl-user` (environment variable DMQ_KAFKA_SIZES_SASL_USER) was renamed; \
+         use `DMQ_KAFKA_BROKERS_SASL_USER`"
+    );
+}

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use dmq_api::certificates::{PairError, check_pair, describe};
-use dmq_api::rest::security::clean_pem;
+use dmq_files::pem::clean_pem;
 use dmq_settings::table;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;

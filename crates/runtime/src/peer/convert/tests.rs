@@ -1,7 +1,6 @@
 //! Protobuf round trips for every message type, and rejection of malformed messages.
 
 use bytes::Bytes;
-use dmq_api::peer as proto;
 use dmq_raft::{
     AppendResult, Configuration, DirectoryId, Entry, EntryId, EntryKind, LogIndex, MemberId,
     Message, MessageBody, NodeId, Term,
@@ -12,6 +11,7 @@ use prost::Message as _;
 use proto::message::Body;
 
 use super::*;
+use crate::peer::proto;
 
 fn member() -> impl Strategy<Value = MemberId> {
     (1..9u32, any::<u128>()).prop_map(|(node, directory)| MemberId {

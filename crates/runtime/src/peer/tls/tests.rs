@@ -4,7 +4,6 @@
 use std::fs;
 use std::time::Duration;
 
-use dmq_api::peer as proto;
 use dmq_raft::NodeId;
 use rcgen::{KeyPair, date_time_ymd};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -16,6 +15,7 @@ use crate::peer::PeerTls;
 use crate::peer::connect::{Target, dial};
 use crate::peer::connection_log::LinkError;
 use crate::peer::inbound::tests::local_peer;
+use crate::peer::proto;
 use crate::peer::tests::{Callee, LIMIT, batch, first, heartbeat, open_stream};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

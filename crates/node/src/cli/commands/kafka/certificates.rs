@@ -9,7 +9,7 @@ use std::fs::DirBuilder;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use dmq_api::files::text;
+use dmq_files::text;
 use dmq_kafka::principal_mapper::PrincipalMapper;
 use dmq_runtime::exit::{Exit, Failure};
 use dmq_runtime::net::tls::kafka::{ClientVerifier, explain};

@@ -7,7 +7,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use dmq_api::files::{path::expand, yaml};
+use dmq_files::{path::expand, yaml};
 use dmq_import::properties::{ControllerFiles, Login, NodeSettings};
 use dmq_kafka::migrate::PARTITION_DIRECTORY;
 use dmq_kafka::migrate::export::{self, Controller, Export, ExportError};

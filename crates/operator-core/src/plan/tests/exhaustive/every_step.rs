@@ -118,7 +118,7 @@ fn automatic_replacement_survives_recreation_at_every_step() {
 #[test]
 fn upgrade_survives_recreation_at_every_step() {
     let mut world = steady(3);
-    world.edit(|spec| spec.version = Some("0.4.0".to_owned()));
+    world.edit(|spec| spec.version = Some("1.4.0".to_owned()));
     check(world, Volumes::Kept);
 }
 

@@ -7,6 +7,7 @@ use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::{
     MemberResponse, PostRestartResponse, PreRestartResponse, ProjectionResponse, QuorumResponse,
 };
+use dmq_api::rest::security::SecurityResponse;
 use dmq_crd::Reason;
 
 use super::k8s_nodes::name;
@@ -241,7 +242,7 @@ impl World {
             term: self.term,
             commit_index: self.commit,
             last_index: disk.matched,
-            last_term: Some(self.term),
+            last_term: self.term,
             durable_index: disk.matched,
             applied_index: disk.matched,
             log_start_index: 0,
@@ -262,7 +263,7 @@ impl World {
             transferring_to: None,
             ready: true,
             stopping: self.stopping(ordinal),
-            security: None,
+            security: SecurityResponse::default(),
             disk: None,
             nodes: Vec::new(),
             alarms: Vec::new(),

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use dmq_api::rest::security::TlsMode;
 use dmq_crd::TlsPort::Kafka;
-use dmq_crd::{FeatureLevelRaise, Reason};
 use jiff::SignedDuration;
 use proptest::collection::vec;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
@@ -12,7 +11,6 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use super::condition;
 use super::model::TlsModel;
 use crate::observed::{Bundle, OutlivingCertificate, Protection, Source};
-use crate::plan::tests::fixture::{Fixture, PlanExt as _};
 use crate::plan::{Action, SecretChange, broker_restart_deadline, plan};
 
 fn with_kafka(spec: &str) -> TlsModel {
@@ -252,32 +250,6 @@ fn pods_are_notified_once_of_a_new_certificate() {
     quorum.observed.security.notified_at = (0..3).map(|ordinal| (ordinal, now)).collect();
     quorum.wait_days(1);
     assert!(!notifies(&quorum));
-}
-
-#[test]
-fn old_release_or_pinned_feature_level_is_reported() {
-    use FeatureLevelRaise::{Automatic, Manual};
-    for (level, supported, raise, expected) in [
-        (5, 5, Automatic, Some("Upgrade the quorum")),
-        (5, 6, Manual, Some("featureLevel to Automatic")),
-        (5, 6, Automatic, None),
-        (6, 7, Manual, None),
-    ] {
-        let mut fixture = Fixture::running(3);
-        let spec = &mut Arc::make_mut(&mut fixture.observed.cluster).spec;
-        spec.kafka = Some(serde_yaml::from_str("tls: {mode: Disabled}").unwrap());
-        spec.update_strategy.feature_level = raise;
-        let levels = fixture.leader().features.as_mut().unwrap();
-        (levels.feature_level, levels.supported_max) = (level, supported);
-        let plan = fixture.plan();
-        let rejected = plan.report.rejected.first();
-        assert_eq!(rejected.is_some(), expected.is_some(), "{rejected:?}");
-        if let Some((rejected, expected)) = rejected.zip(expected) {
-            assert_eq!(rejected.reason, Reason::InvalidSpec);
-            assert!(rejected.message.contains(expected), "{rejected:?}");
-        }
-        assert_eq!(plan.deletes(), None);
-    }
 }
 
 #[test]

@@ -132,11 +132,11 @@ impl TlsModel {
                 },
             );
         let member = self.observed.members.get_mut(&ordinal).unwrap();
-        member.quorum.security = Some(SecurityResponse {
+        member.quorum.security = SecurityResponse {
             peers,
             server,
             ..SecurityResponse::default()
-        });
+        };
     }
 
     /// Asserts that every node can connect to every other node on both ports.

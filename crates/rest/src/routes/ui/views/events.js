@@ -120,8 +120,7 @@ async function readEvents(read, query) {
 
 /** @param {HistoryPage | null} page */
 function whyEmpty(page) {
-  if (!page) return "No events are available.";
-  return page.startsAtMs === null ? "Events are recorded from feature level 9." : "No events.";
+  return page ? "No events." : "No events are available.";
 }
 
 /** @param {ClusterEvent} event */

@@ -13,8 +13,6 @@ import { card, command, facts, link, message, note, table } from "../widgets.js"
 const PARTITIONS_MAX = 200000;
 /** A node makes one plan at a time, and lets a request wait for a minute. */
 const TIMEOUT_MS = 90000;
-/** During an upgrade, the plan can come from a controller of release 0.2.0. */
-const ABSENT_FIELDS = { checks: [], bytes: null, sizesAgeMs: null, unknownReason: null };
 
 let isPlanning = false;
 let failure = "";
@@ -28,9 +26,8 @@ export function handlePreview(onChange) {
     [isPlanning, failure] = [true, ""];
     onChange();
     try {
-      const response = await post("reassignments:plan", { goal: "REBALANCE" }, TIMEOUT_MS);
       /** @type {Plan} */
-      const plan = { ...ABSENT_FIELDS, ...response };
+      const plan = await post("reassignments:plan", { goal: "REBALANCE" }, TIMEOUT_MS);
       preview = { ...plan, moves: plan.moves.length, plannedAt: Date.now() };
     } catch (error) {
       [preview, failure] = [undefined, `Failed to plan: ${messageOf(error)}`];

@@ -1,6 +1,6 @@
 //! PEM files, and the PEM text in a properties file.
 
-use dmq_api::rest::security::clean_pem;
+use dmq_files::pem::clean_pem;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::asn1::ReadError;

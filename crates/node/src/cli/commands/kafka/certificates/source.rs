@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use dmq_api::files::text;
+use dmq_files::text;
 use dmq_import::properties::Properties;
 use dmq_kafka::principal_mapper::PrincipalMapper;
 use dmq_runtime::config::file_watcher;

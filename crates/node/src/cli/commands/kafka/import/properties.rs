@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use dmq_api::files::text;
+use dmq_files::text;
 use dmq_import::properties::{Properties, Request, Translation, translate};
 use dmq_kafka::migrate::import::Overview;
 use dmq_metadata::ClusterId;

@@ -337,7 +337,7 @@ pub struct PreVoteReply {
     pub asked: u64,
     #[prost(bool, tag = "2")]
     pub granted: bool,
-    /// The round that this reply belongs to, or 0 from older releases that do not echo it.
+    /// The round that this reply belongs to.
     #[prost(uint64, tag = "3")]
     pub poll: u64,
 }
@@ -1278,7 +1278,7 @@ pub mod membership_client {
             self.inner.unary(req, path, codec).await
         }
         /// Reports the caller's details to the controller, and returns its verdict on the quorum. Other
-        /// members fail with UNAVAILABLE, and older releases with UNIMPLEMENTED.
+        /// members fail with UNAVAILABLE.
         pub async fn health(
             &mut self,
             request: impl tonic::IntoRequest<super::HealthRequest>,
@@ -1326,7 +1326,7 @@ pub mod membership_server {
             request: tonic::Request<super::DescribeRequest>,
         ) -> std::result::Result<tonic::Response<super::DescribeReply>, tonic::Status>;
         /// Reports the caller's details to the controller, and returns its verdict on the quorum. Other
-        /// members fail with UNAVAILABLE, and older releases with UNIMPLEMENTED.
+        /// members fail with UNAVAILABLE.
         async fn health(
             &self,
             request: tonic::Request<super::HealthRequest>,

@@ -1,4 +1,5 @@
-//! Reads the annotations of release 0.5.0 and earlier, which record only a Secret's last change.
+//! Reads the annotations that record only a Secret's last change. A Secret that an earlier operator
+//! wrote keeps them until its next renewal.
 
 use dmq_crd::names::annotation;
 use jiff::Timestamp;
@@ -6,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 
 use super::{EarlierVersion, PROPAGATION};
 
-pub(super) fn last_change(secret: &ObjectMeta) -> Option<EarlierVersion> {
+pub(super) fn read(secret: &ObjectMeta) -> Option<EarlierVersion> {
     let time = |key: &str| {
         secret
             .annotations

@@ -12,4 +12,4 @@
 
 mod codec;
 
-include!("../proto/peer.rs");
+include!("../../proto/peer.rs");

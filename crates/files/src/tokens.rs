@@ -18,9 +18,8 @@ const COMMENT_STARTS: [&str; 6] = ["#", ";", "//", "```", "---", "==="];
 const BLOCK_COMMENTS: [(&str, &str); 2] = [("/*", "*/"), ("<!--", "-->")];
 
 /// The contents of a token file. It has no `Debug` output, to keep the tokens out of logs.
-#[non_exhaustive]
 pub struct TokenFile {
-    /// Each token with its line number. A token keeps its label, which a 0.1.0 node expects.
+    /// Each token with its line number. A token keeps its label.
     tokens: Vec<(usize, String)>,
     /// Why lines that are not obviously comments were skipped.
     skipped: Vec<String>,

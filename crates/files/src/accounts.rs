@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::files::{text, yaml};
+use crate::{text, yaml};
 
 /// Maximum file size in bytes.
 pub const FILE_BYTES_MAX: u32 = 1 << 20;
@@ -120,8 +120,8 @@ pub fn generated_token(line: &str) -> Option<&str> {
     is_generated.then_some(token)
 }
 
-/// Serialises accounts in the `auth.file` format. Omits those without credentials, because nodes
-/// before 0.3.0 would reject the file and keep accepting the revoked tokens.
+/// Serialises accounts in the `auth.file` format. Omits those without credentials, which no
+/// client can use.
 pub fn write(accounts: &[Account]) -> String {
     let entry = |account: &Account| {
         let hashes = account.hashes.iter();

@@ -140,11 +140,11 @@ fn count_items(mut bytes: &[u8], layout: Layout) -> Result<usize, DecodeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peer::PeerFrame;
+    use crate::peer::proto::PeerFrame;
 
     pub(super) type Decode = fn(Bytes) -> Result<(), Status>;
 
-    const PROTO: &str = include_str!("../../proto/peer.proto");
+    const PROTO: &str = include_str!("../../../proto/peer.proto");
 
     fn field(tag: u32, content: &[u8]) -> Vec<u8> {
         let mut bytes = Vec::new();
@@ -214,7 +214,7 @@ mod tests {
             let rows = frame.rows.iter();
             let rows = rows.map(|it| 1 + it.hashes.len() + it.budgets.len() + it.alarms.len());
             let messages = frame.messages.iter().map(|it| match &it.body {
-                Some(crate::peer::message::Body::Append(append)) => 1 + append.entries.len(),
+                Some(crate::peer::proto::message::Body::Append(append)) => 1 + append.entries.len(),
                 _ => 1,
             });
             // The decoder discards an append if another body follows it.
