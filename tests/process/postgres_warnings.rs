@@ -26,7 +26,7 @@ async fn latin1_database_is_a_warning_and_gets_every_write() -> anyhow::Result<(
     for id in 1..=3 {
         let find = format!(
             "SELECT count(*) FROM node_{id}.cluster_events \
-             WHERE new_value = '/' || chr(233) || '/<U+65E5><U+672C>'"
+             WHERE new_value = '/<U+00E9>/<U+65E5><U+672C>'"
         );
         wait_until("the value is in the history", async || {
             Ok((server.query("old", &find)? == "1").then_some(()))

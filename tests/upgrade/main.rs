@@ -1,5 +1,6 @@
 //! Compatibility with the previous release.
 
+mod database;
 mod jobs;
 mod rolling;
 

@@ -154,6 +154,10 @@ impl Dialect for Target {
         Ok((session, found))
     }
 
+    async fn has_outdated_rows(lock: &mut PgSession) -> Result<bool, SqlError> {
+        Ok(!lock.charset.matches_rows(&mut lock.connection).await?)
+    }
+
     async fn remove_tables(&mut self, lock: &mut PgSession) -> Result<(), StoreError> {
         Ok(Self::run(lock, DROP_OURS).await?)
     }
@@ -222,7 +226,8 @@ impl Dialect for Target {
             .bind(Checkpoint::before_first().state_hash.to_string())
             .execute(&mut session.connection)
             .await?;
-        Ok(())
+        let record = session.charset.record();
+        Self::run(session, record).await
     }
 
     async fn write_rows(

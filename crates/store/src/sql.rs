@@ -157,8 +157,8 @@ impl<D: Dialect> SqlStore<D> {
     }
 
     async fn lock_and_own(&mut self, me: &Owner) -> Result<DatabaseState, StoreError> {
-        let (lock, found) = self.database.lock(me, self.epoch_seen).await?;
-        let position = match &found {
+        let (mut lock, mut found) = self.database.lock(me, self.epoch_seen).await?;
+        let mut position = match &found {
             DatabaseState::Empty => Position::before_first(me),
             DatabaseState::At(position) => position.clone(),
             DatabaseState::UnknownSchema { .. } | DatabaseState::Foreign(_) => {
@@ -167,6 +167,12 @@ impl<D: Dialect> SqlStore<D> {
             }
         };
         position.check_claim(me, self.epoch_seen)?;
+        // Unlike a wipe, this keeps the tables, and so the user's views and grants.
+        if found != DatabaseState::Empty && D::has_outdated_rows(&mut lock).await? {
+            tracing::warn!("the database escapes text in another way, so its rows will be rebuilt");
+            position.at = Checkpoint::before_first();
+            found = DatabaseState::Empty;
+        }
         self.own(lock, me, &position).await?;
         Ok(found)
     }

@@ -1,11 +1,10 @@
 //! Escapes the characters that a database cannot store, so that no text stops the projection.
 //!
-//! No database stores NUL, and one that is not in UTF-8 lacks most other characters. Each is written
-//! as in `<U+3042>`, which is also valid inside a JSON string. A `<` that precedes `U+` is escaped
-//! too, so distinct keys stay distinct and an audit can restore the text.
+//! No database stores NUL, and only ASCII is safe in one that is not in UTF-8. Any other character
+//! is written as in `<U+3042>`, which is also valid inside a JSON string. A `<` that precedes `U+`
+//! is escaped too, so distinct keys stay distinct and an audit can restore the text.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use dmq_metadata::Fingerprint;
@@ -22,68 +21,58 @@ const KEY_BYTES_MAX: usize = 2_500;
 /// A name has at most three long fields, which fit even if each character takes four bytes.
 const FIELD_CHARS_MAX: usize = 180;
 
-/// Selects the characters from U+0080 to U+FFFF that the server can convert to its encoding and
-/// back. It has no function that tests this without failing. The loop takes about 0.3 s.
-const STORABLE: &str = "
-    DO $$
-    DECLARE
-        utf8 bytea;
-        letter text;
-        letters text[] := '{}';
-    BEGIN
-        FOR code IN 128..65535 LOOP
-            utf8 := decode(to_hex(
-                CASE WHEN code < 2048 THEN x'C080'::int ELSE x'E08080'::int + (code >> 12 << 16) END
-                + (code >> 6 & 63) * 256 + (code & 63)), 'hex');
-            BEGIN
-                letter := convert_from(utf8, 'UTF8');
-                IF convert_to(letter, 'UTF8') = utf8 THEN
-                    letters := letters || letter;
-                END IF;
-            EXCEPTION WHEN data_exception THEN NULL;
-            END;
-        END LOOP;
-        PERFORM set_config('dmq.storable', array_to_string(letters, ' '), true);
-    END
-    $$;
-    SELECT current_setting('dmq.storable')";
+/// A row in the migrations table marks a database in which all text outside ASCII is escaped. 0.6.0
+/// escaped less, so each release would miss the keys that the other wrote. The mark is an unknown
+/// migration to 0.6.0, which therefore rebuilds the database after a rollback.
+const MARK: &str = "
+    INSERT INTO dmq_migrations (version, description, success, checksum, execution_time)
+    VALUES (0, 'ASCII only', true, '', 0) ON CONFLICT DO NOTHING";
+const UNMARK: &str = "DELETE FROM dmq_migrations WHERE version = 0";
+const IS_MARKED: &str = "SELECT EXISTS (SELECT FROM dmq_migrations WHERE version = 0)";
 
-/// The characters that a database can store.
+/// The characters that are stored without an escape.
 #[derive(Debug, Default)]
 pub(super) enum Charset {
     /// All but NUL.
     #[default]
     Unicode,
-    Limited {
-        /// PostgreSQL's name for the encoding.
+    Ascii {
+        /// PostgreSQL's name for the database's encoding.
         encoding: String,
-        /// What it has in addition to ASCII.
-        characters: BTreeSet<char>,
     },
 }
 
 impl Charset {
     pub(super) async fn of(connection: &mut PgConnection) -> sqlx::Result<Self> {
-        let shown = sqlx::raw_sql("SHOW server_encoding").fetch_one(&mut *connection);
+        let shown = sqlx::raw_sql("SHOW server_encoding").fetch_one(connection);
         let encoding: String = shown.await?.try_get(0)?;
-        // `SQL_ASCII` stores whichever bytes it is given.
-        if matches!(encoding.as_str(), "UTF8" | "SQL_ASCII") {
-            return Ok(Self::Unicode);
-        }
-        let storable = sqlx::raw_sql(STORABLE).fetch_one(connection).await?;
-        let characters = storable.try_get::<&str, _>(0)?.chars().collect();
-        Ok(Self::Limited {
-            encoding,
-            characters,
+        Ok(match encoding.as_str() {
+            // `SQL_ASCII` stores whichever bytes it is given.
+            "UTF8" | "SQL_ASCII" => Self::Unicode,
+            _ => Self::Ascii { encoding },
         })
     }
 
+    /// Whether the stored rows are escaped as they would be now.
+    pub(super) async fn matches_rows(&self, connection: &mut PgConnection) -> sqlx::Result<bool> {
+        let marked = sqlx::raw_sql(IS_MARKED).fetch_one(connection).await?;
+        Ok(marked.try_get::<bool, _>(0)? == matches!(self, Self::Ascii { .. }))
+    }
+
+    /// Returns the statement that records how the rows are escaped.
+    pub(super) fn record(&self) -> &'static str {
+        match self {
+            Self::Unicode => UNMARK,
+            Self::Ascii { .. } => MARK,
+        }
+    }
+
     pub(super) fn warning(&self) -> Option<String> {
-        let Self::Limited { encoding, .. } = self else {
+        let Self::Ascii { encoding } = self else {
             return None;
         };
         Some(format!(
-            "its encoding is {encoding}, so characters outside that are stored as in <U+3042>; \
+            "its encoding is {encoding}, so characters outside ASCII are stored as in <U+3042>; \
              recreate the database with ENCODING 'UTF8'"
         ))
     }
@@ -110,11 +99,7 @@ impl Charset {
     /// then shortened field by field, so that the views still find each field.
     pub(super) fn escape_key<'t>(&self, name: &'t str) -> Escaped<'t> {
         let escaped = self.escape(name);
-        let bytes = |character: char| match self {
-            Self::Limited { .. } if !character.is_ascii() => 4,
-            _ => character.len_utf8(),
-        };
-        if escaped.chars().map(bytes).sum::<usize>() <= KEY_BYTES_MAX {
+        if escaped.len() <= KEY_BYTES_MAX {
             return Escaped(escaped);
         }
         let shorten = |field: &str| match field.char_indices().nth(FIELD_CHARS_MAX) {
@@ -129,12 +114,7 @@ impl Charset {
     }
 
     fn has(&self, character: char) -> bool {
-        match self {
-            Self::Limited { characters, .. } if !character.is_ascii() => {
-                characters.contains(&character)
-            }
-            _ => character != '\0',
-        }
+        character != '\0' && (character.is_ascii() || matches!(self, Self::Unicode))
     }
 }
 
@@ -174,11 +154,10 @@ mod tests {
 
     #[test]
     fn any_text_is_restored_from_characters_that_the_database_has() {
-        let latin = Charset::Limited {
+        let latin = Charset::Ascii {
             encoding: "LATIN1".to_owned(),
-            characters: ['é'].into(),
         };
-        assert_eq!(latin.escape("é<あ\0"), "é<<U+3042><U+0000>");
+        assert_eq!(latin.escape("é<あ\0"), "<U+00E9><<U+3042><U+0000>");
         assert_eq!(Charset::Unicode.escape("é<あ\0"), "é<あ<U+0000>");
         let parts = ["<", "U+", "<U+", "3042", ">", "...", "\0", "é", "あ", "😀"];
         for seed in 0..2_000 {

@@ -58,6 +58,12 @@ pub trait Dialect: fmt::Debug + Send + Sync + Sized + 'static {
         epoch_seen: u64,
     ) -> Result<(Self::Lock, DatabaseState), StoreError>;
 
+    /// Whether the rows are stored in another form than this binary writes, so that an update or a
+    /// delete could miss them.
+    async fn has_outdated_rows(_lock: &mut Self::Lock) -> Result<bool, SqlError> {
+        Ok(false)
+    }
+
     /// Drops the store's tables, whatever their schema version, and nothing else.
     async fn remove_tables(&mut self, lock: &mut Self::Lock) -> Result<(), StoreError>;
 

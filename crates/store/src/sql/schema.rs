@@ -11,7 +11,9 @@ use crate::{DatabaseState, SCHEMA_VERSION};
 /// The table that records applied migrations.
 pub(crate) const MIGRATIONS_TABLE: &str = "dmq_migrations";
 
-const MIGRATIONS: &str = "SELECT version, checksum, success FROM dmq_migrations ORDER BY version";
+/// Version 0 is not a migration, but records how PostgreSQL stores text.
+const MIGRATIONS: &str =
+    "SELECT version, checksum, success FROM dmq_migrations WHERE version <> 0 ORDER BY version";
 /// Uses `*` because another schema version may have different columns.
 const NODE_META: &str = "SELECT * FROM node_meta WHERE id = 1";
 
@@ -102,6 +104,8 @@ pub(super) fn migrations<D: Dialect>() -> Migrator {
     let migrations = (1..).zip(D::MIGRATIONS).map(migration);
     let mut migrator = Migrator::with_migrations(migrations.collect());
     migrator.dangerous_set_table_name(MIGRATIONS_TABLE);
+    // The only unknown version that `known_version` lets through is 0.
+    migrator.set_ignore_missing(true);
     migrator
 }
 

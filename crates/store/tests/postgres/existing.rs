@@ -9,9 +9,10 @@ use dmq_metadata::{
 };
 use dmq_store::conformance::history::History;
 use dmq_store::conformance::{
-    Backend, assert_at, bring_to, controller_history, kafka_rows_round_trip, quarantines_round_trip,
+    Backend, assert_at, bring_to, controller_history, kafka_rows_round_trip, prepare_with,
+    quarantines_round_trip,
 };
-use dmq_store::{Batch, RowChanges, StoreError};
+use dmq_store::{Batch, PrepareOutcome, RowChanges, StoreError};
 
 use crate::server::{Postgres, backend};
 
@@ -154,19 +155,60 @@ async fn kafka_rows_round_trip_in_an_encoding_that_lacks_their_characters() {
     assert_eq!(second.number(reasons).await, 1);
 }
 
-/// Rows that earlier releases wrote must still match their keys.
+/// Asserts that the rows are rebuilt exactly once, and that later writes find them.
+async fn assert_rebuilt_once(database: &Postgres, history: &History) {
+    let prepare = async || {
+        prepare_with(&mut *database.open(), history, 0)
+            .await
+            .unwrap()
+    };
+    database
+        .sql("CREATE VIEW own AS SELECT principal FROM request_dedup")
+        .await;
+    assert_eq!(prepare().await, PrepareOutcome::Rebuild);
+    for last in [100, 200] {
+        bring_to(&mut *database.open(), history, last)
+            .await
+            .unwrap();
+        assert_at(database, history, last).await.unwrap();
+    }
+    assert_eq!(
+        prepare().await,
+        PrepareOutcome::Resume {
+            from: history.last().next()
+        }
+    );
+    assert!(database.number("SELECT count(*) FROM own").await > 0);
+}
+
 #[tokio::test]
 #[ignore = "needs PostgreSQL: cargo xtask test store"]
-async fn characters_that_the_encoding_has_are_not_escaped() {
-    let Some(database) = database("ENCODING 'LATIN1'").await else {
-        return;
-    };
-    let history = History::new(7, 100);
-    bring_to(&mut *database.open(), &history, 100)
-        .await
-        .unwrap();
-    let plain = "SELECT count(*) FROM request_dedup WHERE principal LIKE '% ü'";
-    assert!(database.number(plain).await > 0);
+async fn rows_that_are_escaped_in_another_way_are_rebuilt() {
+    let as_written_by_0_6_0 = "
+        DELETE FROM dmq_migrations WHERE version = 0;
+        UPDATE request_dedup SET principal = replace(principal, '<U+00FC>', 'ü')";
+    let as_restored_from_latin1 = "
+        INSERT INTO dmq_migrations VALUES (0, '', now(), true, '', 0);
+        UPDATE request_dedup SET principal = replace(principal, 'ü', '<U+00FC>')";
+    for (encoding, change, marks) in [
+        ("LATIN1", as_written_by_0_6_0, 1),
+        ("UTF8", as_restored_from_latin1, 0),
+    ] {
+        let Some(database) = database(&format!("ENCODING '{encoding}'")).await else {
+            return;
+        };
+        let history = History::new(7, 200);
+        bring_to(&mut *database.open(), &history, 100)
+            .await
+            .unwrap();
+        database.sql(change).await;
+        assert_rebuilt_once(&database, &history).await;
+        let unescaped = "SELECT count(*) FROM request_dedup WHERE principal LIKE '% ü'";
+        assert_eq!(database.number(unescaped).await > 0, encoding == "UTF8");
+        // This is what makes 0.6.0 rebuild the database after a rollback.
+        let marked = "SELECT count(*) FROM dmq_migrations WHERE version = 0";
+        assert_eq!(database.number(marked).await, marks);
+    }
 }
 
 #[tokio::test]

@@ -305,7 +305,12 @@ pub(super) const SUITES: [Suite; 27] = [
     Suite {
         name: "upgrade",
         about: "rolling upgrade and rollback between the previous release and this build",
-        needs: &[Need::Server, Need::Memory, Need::PreviousRelease],
+        needs: &[
+            Need::Server,
+            Need::Memory,
+            Need::Postgres,
+            Need::PreviousRelease,
+        ],
         long: Form::whole(120),
         is_optimised: true,
         threads: Some(1),
