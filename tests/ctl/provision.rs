@@ -102,8 +102,11 @@ fn edits_survive_later_runs() -> anyhow::Result<()> {
          echo '  - {name: shop, role: reader}' >> accounts.yaml
          echo 'client.id=broker-{id}' >> broker.properties
          echo broker.rack=a >> brokers/k0/broker.properties
-         echo '# Zurich' >> cluster.yaml",
+         echo '# Zurich' >> cluster.yaml
+         sed -i 's/^certificateDays:.*/certificateDays: 90/' cluster.yaml",
     )?;
+    changed(&shell, "")?;
+    has(&shell.out("cat prod/cluster.yaml")?, &["# Zurich"]);
     shell.out("dmqctl contexts set prod --url https://tunnel.test:1")?;
     changed(&shell, "--nodes meta-4 --renew")?;
     let expected = [
@@ -111,7 +114,7 @@ fn edits_survive_later_runs() -> anyhow::Result<()> {
         "\nsecret\n",
         "second-token",
         "shop",
-        "# Zurich",
+        "certificateDays: 90",
     ];
     let files =
         "prod/nodes/meta-4/{quorum.yaml,token-key,admin-token,accounts.yaml} prod/cluster.yaml";

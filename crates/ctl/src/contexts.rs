@@ -1,6 +1,5 @@
 //! The contexts file, and the precedence of flags, environment variables and contexts.
 
-pub(crate) mod edit;
 pub(crate) mod provisioned;
 
 use std::collections::BTreeMap;
@@ -13,7 +12,7 @@ use clap::Subcommand;
 use dmq_api::client::TlsFlags;
 use dmq_files::path::resolve;
 use dmq_files::tokens::TokenFile;
-use dmq_files::{text, yaml};
+use dmq_files::yaml;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::connect::{Access, normalize_url};
@@ -152,27 +151,17 @@ impl File {
         Ok(file.unwrap_or_default())
     }
 
-    /// Serialises the contexts, with the comments of the file that they replace.
-    fn replacing(&self, file: &[u8]) -> anyhow::Result<Vec<u8>> {
-        let old = serde_json::to_value(Self::parse(file)?)?;
-        let new = serde_json::to_value(self)?;
-        let file = text::normalize(file).map_err(anyhow::Error::msg)?;
-        let attempts = [
-            edit::update(&file, &old, &new)?,
-            edit::rewrite(&file, &new)?,
-        ];
-        let is_right = |edited: &Vec<u8>| Self::parse(edited).is_ok_and(|parsed| parsed == *self);
-        let edited = attempts.into_iter().find(is_right);
-        edited.context("its comments cannot be kept; edit the file yourself")
-    }
-
+    /// Replaces the file, which drops its comments, unless it has these contexts already.
     fn write(&self, path: &Path) -> anyhow::Result<()> {
+        if Self::parse(&contents(path)?)? == *self {
+            return Ok(());
+        }
         // Resolve symlinks so that the target is replaced, not the link.
         let path = path.canonicalize().or_else(|_| absolute(path))?;
         let directory = path.parent().context("the path has no parent directory")?;
         fs::create_dir_all(directory)?;
         let mut part = tempfile::NamedTempFile::new_in(directory)?;
-        part.write_all(&self.replacing(&contents(&path)?)?)?;
+        part.write_all(serde_yaml::to_string(self)?.as_bytes())?;
         part.as_file().sync_all()?;
         part.persist(&path)?;
         Ok(())
@@ -280,49 +269,16 @@ mod tests {
 
     use super::*;
 
-    const FILE: &str = "\
-# My quorums
----
-current: dev  # for now
-
-contexts:
-    # Careful!
-    prod:
-        urls:
-        - meta-1:8080 # Zurich
-        # - meta-2:8080
-        tokenFile: ~/token
-    'dev': {urls: localhost} # laptop
-# The end
-";
-
-    fn changed(file: &[u8], change: impl FnOnce(&mut File)) -> Vec<u8> {
-        let mut parsed = File::parse(file).unwrap();
-        change(&mut parsed);
-        let written = parsed.replacing(file).unwrap();
-        assert_eq!(File::parse(&written).unwrap(), parsed);
-        written
-    }
-
     #[test]
-    fn switching_changes_only_the_current_name() {
-        let switch = |file: &mut File| file.current = Some("prod".to_owned());
-        for ending in ["\n", "\r\n"] {
-            let latin1 = |text: &str| {
-                let text = format!(" J?rg\n{text}").replace('\n', ending);
-                let bytes = text.bytes().map(|it| if it == b'?' { 0xf6 } else { it });
-                std::iter::once(b'#').chain(bytes).collect::<Vec<u8>>()
-            };
-            let expected = FILE.replace("current: dev", "current: prod");
-            assert_eq!(changed(&latin1(FILE), switch), latin1(&expected));
+    fn file_is_replaced_only_if_it_is_valid_and_changes() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("contexts.yaml");
+        let contexts = File::parse(b"current: dev").unwrap();
+        for (text, is_valid) in [("current: dev # for now", true), ("curent: dev", false)] {
+            fs::write(&path, text).unwrap();
+            assert_eq!(contexts.write(&path).is_ok(), is_valid);
+            assert_eq!(fs::read_to_string(&path).unwrap(), text);
         }
-    }
-
-    #[test]
-    fn deleting_removes_only_the_context() {
-        let written = changed(FILE.as_bytes(), |file| drop(file.contexts.remove("dev")));
-        let expected = FILE.replace("    'dev': {urls: localhost} # laptop\n", "");
-        assert_eq!(String::from_utf8(written).unwrap(), expected);
     }
 
     #[test]
@@ -338,30 +294,13 @@ contexts:
 
     proptest! {
         #[test]
-        fn any_changes_keep_the_values_and_the_comments(
-            file in prop::sample::select(&[
-                FILE,
-                "# JSON\n{\"contexts\": {\"prod\": {\"urls\": [\"a\"]}}} # flow",
-                "contexts:\n  prod: &all # shared\n    urls: [a]\n  dev: *all # alias",
-                "contexts: # none yet",
-                "# Mac\rcurrent: dev\rcontexts: {}\r",
-            ][..]),
-            changes in prop::collection::vec((any::<bool>(), "prod|dev|1|no|[a-z: #']{1,3}"), 1..4),
-        ) {
-            let mut written = file.as_bytes().to_vec();
-            for (is_switch, name) in changes {
-                written = changed(&written, |file| {
-                    if is_switch {
-                        file.current = Some(name);
-                    } else {
-                        file.contexts.entry(name).or_default().urls.push("b:1".to_owned());
-                    }
-                });
-            }
-            let written = String::from_utf8(written).unwrap();
-            for comment in file.split(['\n', '\r']).filter_map(|line| line.split_once('#')) {
-                prop_assert!(written.contains(&format!("#{}", comment.1)), "{written}");
-            }
+        fn any_name_is_read_as_it_was_written(name in "1|no|null|~|0x1|[a-z: #']{1,3}") {
+            let file = File {
+                current: Some(name.clone()),
+                contexts: [(name.clone(), Context::at(&name))].into(),
+            };
+            let written = serde_yaml::to_string(&file).unwrap();
+            prop_assert_eq!(File::parse(written.as_bytes()).unwrap(), file);
         }
     }
 }

@@ -11,10 +11,12 @@ use serde::{Deserialize, Serialize};
 use super::Command;
 use super::host::{Host, Member, Removal};
 use super::workspace::Workspace;
-use crate::contexts::edit;
 
 const FILE: &str = "cluster.yaml";
-const HEADER: &str = "# After you change this file, run `dmqctl provision`.\n";
+const HEADER: &str = "\
+# After you change this file, run `dmqctl provision`.
+# If its flags change the file, comments are not kept.
+";
 
 /// The host of each node ID or broker ID.
 pub(super) type Hosts = BTreeMap<u32, Host>;
@@ -205,24 +207,13 @@ impl Inventory {
         Ok(())
     }
 
-    /// Updates the file, and keeps its comments.
+    /// Writes the file, which drops the user's comments, unless its values stay the same.
     pub(super) fn save(&self, workspace: &mut Workspace) -> anyhow::Result<()> {
-        let Some(file) = workspace.read(FILE)? else {
-            let new = serde_json::to_value(self)?;
-            workspace.create(FILE, edit::rewrite(HEADER.as_bytes(), &new)?);
-            return Ok(());
-        };
-        let old = Self::parse(&file)?;
-        if old != *self {
-            let file = dmq_files::text::normalize(&file).map_err(anyhow::Error::msg)?;
-            let (old, new) = (serde_json::to_value(old)?, serde_json::to_value(self)?);
-            let in_place = edit::update(&file, &old, &new)?;
-            let is_right = Self::parse(&in_place).is_ok_and(|parsed| parsed == *self);
-            if is_right {
-                workspace.replace(FILE, in_place);
-            } else {
-                workspace.replace(FILE, edit::rewrite(&file, &new)?);
-            }
+        let content = format!("{HEADER}{}", serde_yaml::to_string(self)?).into_bytes();
+        match workspace.read(FILE)? {
+            None => workspace.create(FILE, content),
+            Some(file) if Self::parse(&file)? != *self => workspace.replace(FILE, content),
+            Some(_) => {}
         }
         Ok(())
     }
