@@ -180,7 +180,7 @@ openssl ec -in ops.key -aes128 -passout pass:secret -out legacy.key
 openssl x509 -in ops.pem -outform DER -out ops.der
 (printf '\xef\xbb\xbf'; openssl x509 -in ops.pem -text; cat ops.key) | sed 's/^/  /; s/$/\r/' > both.pem
 dmq-metadata token > printed.txt
-(printf '# J\xf6rg\n---\nAdmin tokens\n#old\n'; dmq-metadata token; echo short) > admin.txt
+(printf '# Admin tokens\n#old\n'; dmq-metadata token; echo short) > admin.txt
 (echo '# Windows'; cat printed.txt) | iconv -t UTF-16 > wide.txt
 for file in node.pem node.key; do sed 's/^/    /' $file > indented-$file; done
 dmq-metadata token --token-file token > hash.txt
@@ -278,7 +278,6 @@ async fn comments_and_revoked_tokens_grant_nothing() -> anyhow::Result<()> {
     for line in [
         "'#old'",
         "old",
-        "---",
         "'Admin tokens'",
         "$(grep -a ^hash admin.txt)",
     ] {
@@ -287,9 +286,16 @@ async fn comments_and_revoked_tokens_grant_nothing() -> anyhow::Result<()> {
     }
     let log = wait_until("the node warns about its token file", async || {
         let log = quorum.node(1)?.log();
-        Ok(log.contains("line 7 has fewer").then_some(log))
+        Ok(log.contains("line 5 has fewer").then_some(()))
     });
-    has(&log.await?, &["line 3 is ignored"]);
+    log.await?;
+
+    shell.out("sed -i 's|^short|// short|' admin.txt")?;
+    let denied = shell.exits(1, &format!("DMQ_TOKEN=short {list}"))?;
+    has(&denied, &["UNAUTHENTICATED"]);
+    let check = "dmqctl check --ca-file ca.pem --token-file token";
+    wait_for_output(&shell, check, &["line 5 is not a token"]).await?;
+    shell.out("sed -i '$d' admin.txt")?;
 
     shell.out(
         "cp admin.txt revoked.txt

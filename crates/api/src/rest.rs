@@ -27,6 +27,7 @@ pub mod sizes;
 pub mod summary;
 pub mod topics;
 pub mod transaction;
+mod unique_keys;
 
 /// Path prefix of all endpoints except health checks and metrics.
 pub const PREFIX: &str = "/api/v1/metadata";

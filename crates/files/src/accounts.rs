@@ -113,13 +113,6 @@ pub fn hash(token: &str) -> String {
     format!("{HASH_PREFIX}{}", hex::encode(Sha256::digest(token)))
 }
 
-/// Returns the token if `line` is the first line of the output of `dmq-metadata token`.
-pub fn generated_token(line: &str) -> Option<&str> {
-    let token = line.strip_prefix("token:")?.trim();
-    let is_generated = token.len() == 64 && token.bytes().all(|byte| byte.is_ascii_hexdigit());
-    is_generated.then_some(token)
-}
-
 /// Serialises accounts in the `auth.file` format. Omits those without credentials, which no
 /// client can use.
 pub fn write(accounts: &[Account]) -> String {
@@ -150,7 +143,7 @@ pub fn parse(content: &[u8]) -> Result<Vec<Account>, String> {
         return Err(format!("the file is larger than {FILE_BYTES_MAX} bytes"));
     }
     // An editor that is saving the file empties it first, which must not lock everyone out.
-    if text::normalize(content)?.trim_ascii().is_empty() {
+    if text::decode(content)?.trim().is_empty() {
         return Err(format!("the file is empty; expected `{LAYOUT}`"));
     }
     let file: Option<File> = yaml::parse_secret(content, LAYOUT)?;

@@ -5,10 +5,10 @@ use crate::text;
 /// Repairs what would make the PEM parser skip a section: UTF-16, the indentation of text that was
 /// copied from YAML, and the byte order marks and missing newlines of concatenated files.
 ///
-/// The result is UTF-8. It contains a zero byte only if the file is binary.
+/// The result is UTF-8. It contains a zero byte only if the file is binary, or UTF-16 without a
+/// byte order mark.
 pub fn clean_pem(file: &[u8]) -> Vec<u8> {
-    let bytes = text::normalize(file).unwrap_or_else(|_| file.to_vec());
-    let text = String::from_utf8_lossy(&bytes).replace('\u{feff}', "");
+    let text = text::decode_lossy(file).replace('\u{feff}', "");
     let text = text.replace("----------BEGIN", "-----\n-----BEGIN");
     let lines: Vec<&str> = text.split('\n').map(str::trim).collect();
     lines.join("\n").into_bytes()

@@ -1,37 +1,29 @@
-//! Token files, which have one bearer token per line. Nodes accept every token in a file, and
-//! clients send the first.
+//! Token files, which have one bearer token per line, and `#` comments. Nodes accept every token in
+//! a file, and clients send the first.
 //!
-//! A line that may be something other than a secret is never a token, because a node would grant
-//! admin rights to any client that guesses it.
+//! Any other line makes the whole file invalid. Accepting it would grant admin rights to a client
+//! that guesses it, and skipping it would keep the tokens after a `/*` valid.
 
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
 use super::{path, text};
-use crate::accounts::{generated_token, parse_hash};
+use crate::accounts::parse_hash;
 
 const FILE_BYTES_MAX: usize = 64 * 1024;
 /// A shorter token has less than 96 bits of entropy, even if it is random Base64.
 const SECRET_LENGTH_MIN: usize = 16;
-const COMMENT_STARTS: [&str; 6] = ["#", ";", "//", "```", "---", "==="];
-const BLOCK_COMMENTS: [(&str, &str); 2] = [("/*", "*/"), ("<!--", "-->")];
+/// How comments and rules start, in this format and others.
+const MARKUP_STARTS: [&str; 8] = ["#", ";", "//", "/*", "<!--", "```", "---", "==="];
+/// What surrounds a heading such as `[admin]`.
+const BRACKETS: &str = "<>[](){}*=|~";
 
 /// The contents of a token file. It has no `Debug` output, to keep the tokens out of logs.
 pub struct TokenFile {
-    /// Each token with its line number. A token keeps its label.
+    /// Each token with its line number.
     tokens: Vec<(usize, String)>,
-    /// Why lines that are not obviously comments were skipped.
-    skipped: Vec<String>,
     has_hash: bool,
-}
-
-enum Line<'a> {
-    Token(&'a str),
-    Comment,
-    Hash,
-    Spaced(&'a str),
-    NotUtf8,
 }
 
 impl TokenFile {
@@ -47,38 +39,36 @@ impl TokenFile {
     /// Parses the contents of a file. The result has no tokens if all of them are commented out.
     ///
     /// # Errors
-    /// Fails if the file is blank, binary or too large. The message never quotes the file.
+    /// Fails if the file is blank, binary or too large, or if a line is not a token. The message
+    /// never quotes the file.
     pub fn parse(file: &[u8]) -> Result<Self, String> {
         if file.len() > FILE_BYTES_MAX {
             return Err(format!("the file is larger than {FILE_BYTES_MAX} bytes"));
         }
-        let bytes = text::normalize(file)?;
-        let text = String::from_utf8_lossy(&bytes).replace("\r\n", "\n");
+        let text = text::decode(file)?.replace("\r\n", "\n");
         if text.trim().is_empty() {
             return Err("the file contains no token".to_owned());
         }
-        let (mut tokens, mut skipped, mut has_hash) = (Vec::new(), Vec::new(), false);
-        let is_single_line = !text.trim().contains(['\n', '\r']);
-        let mut block_end = None;
+        // Beside other lines, a passphrase cannot be told from a banner.
+        let allows_spaces = !text.trim().contains(['\n', '\r']);
+        let (mut tokens, mut has_hash) = (Vec::new(), false);
         for (number, line) in (1..).zip(text.split(['\n', '\r'])) {
-            match classify(before_block_comment(line, &mut block_end)) {
-                // Beside other lines, a passphrase cannot be told from a banner.
-                Line::Spaced(phrase) if is_single_line => tokens.push((number, phrase.to_owned())),
-                Line::Token(token) => tokens.push((number, token.to_owned())),
-                Line::Comment => {}
-                Line::Hash => has_hash = true,
-                Line::Spaced(_) => skipped.push(format!(
-                    "line {number} is ignored, because a token cannot contain spaces; start a \
-                     comment with `#`"
-                )),
-                Line::NotUtf8 => skipped.push(text::not_utf8(number)),
+            // Concatenated files have byte order marks in the middle.
+            let line = without_comment(line.trim_start_matches('\u{feff}'));
+            if is_printed_hash(line) {
+                has_hash = true;
+            } else if !line.is_empty() && !line.starts_with('#') {
+                let token = secret(line);
+                check(token, allows_spaces).map_err(|reason| {
+                    format!(
+                        "line {number} is not a token, because it {reason}; delete it, or start \
+                         it with `#`"
+                    )
+                })?;
+                tokens.push((number, token.to_owned()));
             }
         }
-        Ok(Self {
-            tokens,
-            skipped,
-            has_hash,
-        })
+        Ok(Self { tokens, has_hash })
     }
 
     /// Returns the token that a client sends.
@@ -86,20 +76,17 @@ impl TokenFile {
     /// # Errors
     /// Fails if there is none, and explains why.
     pub fn first(&self) -> Result<String, String> {
-        if let Some((_, token)) = self.tokens.first() {
-            return Ok(token.clone());
-        }
-        let cause = match self.skipped.first() {
-            Some(cause) => cause,
+        let cause = match self.tokens.first() {
+            Some((_, token)) => return Ok(token.clone()),
             None if self.has_hash => "it contains the hash of a token, which belongs in auth.file",
-            None => "every line is a comment or a marker",
+            None => "every line is a comment",
         };
         Err(format!("the file contains no token: {cause}"))
     }
 
     /// Returns what a node compares with the [`secret`] of a request's token.
     pub fn secrets(&self) -> impl Iterator<Item = &str> {
-        self.tokens.iter().map(|(_, token)| secret(token))
+        self.tokens.iter().map(|(_, token)| token.as_str())
     }
 
     /// Describes what the owner of a node's file should fix, without quoting the file.
@@ -108,14 +95,14 @@ impl TokenFile {
             return vec![error];
         }
         let tokens = self.tokens.iter();
-        let short = tokens.filter(|(_, token)| secret(token).len() < SECRET_LENGTH_MIN);
-        let short = short.map(|(number, _)| {
+        let short = tokens.filter(|(_, token)| token.len() < SECRET_LENGTH_MIN);
+        let warnings = short.map(|(number, _)| {
             format!(
                 "the token on line {number} has fewer than {SECRET_LENGTH_MIN} characters, which \
                  is too short to be a secret; generate one with `dmq-metadata token`"
             )
         });
-        self.skipped.iter().cloned().chain(short).collect()
+        warnings.collect()
     }
 }
 
@@ -123,9 +110,11 @@ impl TokenFile {
 /// apply this to requests, because a client may send a whole line.
 pub fn secret(line: &str) -> &str {
     let line = without_comment(line);
-    let labelled = line.strip_prefix("token:");
-    let labelled = labelled.filter(|rest| rest.starts_with(char::is_whitespace));
-    generated_token(line).or(labelled).unwrap_or(line).trim()
+    let is_generated = |rest: &str| rest.len() == 64 && hex::decode(rest).is_ok();
+    match line.strip_prefix("token:") {
+        Some(rest) if rest.starts_with(char::is_whitespace) || is_generated(rest) => rest.trim(),
+        _ => line,
+    }
 }
 
 fn without_comment(line: &str) -> &str {
@@ -134,115 +123,123 @@ fn without_comment(line: &str) -> &str {
     before.unwrap_or(line).trim()
 }
 
-fn classify(line: &str) -> Line<'_> {
-    let line = without_comment(line);
-    let word = secret(line);
-    if line.to_ascii_lowercase().starts_with("hash:") || parse_hash(word).is_some() {
-        Line::Hash
-    } else if is_comment(word) || is_marker(word) {
-        Line::Comment
-    } else if word.contains(char::REPLACEMENT_CHARACTER) {
-        Line::NotUtf8
-    } else if word.contains(char::is_whitespace) {
-        Line::Spaced(line)
+/// Whether this is the second line that `dmq-metadata token` prints, whose output is a token file.
+fn is_printed_hash(line: &str) -> bool {
+    line.strip_prefix("hash:").and_then(parse_hash).is_some()
+}
+
+/// Returns what shows that `token` is not a secret.
+fn check(token: &str, allows_spaces: bool) -> Result<(), &'static str> {
+    if token.to_ascii_lowercase().starts_with("hash:") || parse_hash(token).is_some() {
+        Err("is a hash")
+    } else if !allows_spaces && token.contains(char::is_whitespace) {
+        Err("has spaces")
+    } else if token.contains(char::REPLACEMENT_CHARACTER) {
+        Err("has a damaged character")
+    } else if token.split_whitespace().any(starts_markup) || is_heading(token) {
+        Err("looks like a heading or a comment in another syntax")
     } else {
-        Line::Token(line)
+        Ok(())
     }
 }
 
-/// Returns the part of a line before any block comment. `end` is what closes the open block.
-fn before_block_comment<'a>(line: &'a str, end: &mut Option<&'static str>) -> &'a str {
-    // Concatenated files have byte order marks in the middle.
-    let line = line.trim_start_matches('\u{feff}');
-    if end.is_none() && is_comment(line.trim()) {
-        return "";
-    }
-    let opened = BLOCK_COMMENTS.into_iter().find_map(|(start, end)| {
-        let (before, _) = without_comment(line).split_once(start)?;
-        (before.is_empty() || before.ends_with(char::is_whitespace)).then_some((before, end))
-    });
-    let Some((before, closing)) = end.map(|end| ("", end)).or(opened) else {
-        return line;
-    };
-    *end = (!line.contains(closing)).then_some(closing);
-    before
-}
-
-fn is_comment(line: &str) -> bool {
+fn starts_markup(word: &str) -> bool {
     // One in 4,096 tokens from `openssl rand -base64 32` starts with two slashes. Padding tells it
     // from a comment, because a padded token that was commented out is two characters too long.
-    let is_base64 = line.len() >= SECRET_LENGTH_MIN
-        && line.len().is_multiple_of(4)
-        && line.starts_with("//")
-        && line.ends_with('=')
-        && !line.ends_with("===")
-        && (line.bytes()).all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte));
-    !is_base64 && COMMENT_STARTS.iter().any(|start| line.starts_with(start))
+    let is_base64 = word.len() >= SECRET_LENGTH_MIN
+        && word.len().is_multiple_of(4)
+        && word.starts_with("//")
+        && word.ends_with('=')
+        && !word.ends_with("===")
+        && (word.bytes()).all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte));
+    !is_base64 && MARKUP_STARTS.iter().any(|start| word.starts_with(start))
 }
 
-/// Whether a line is a rule such as `---`, or a heading such as `==admin==`, `[admin]` or `admin:`.
-fn is_marker(line: &str) -> bool {
+/// Whether a line is like `admin:`, `[admin]`, `__admin__` or `...`.
+fn is_heading(line: &str) -> bool {
+    let is_bracket = |character| BRACKETS.contains(character);
     let is_framed = matches!(
         line.as_bytes(),
         [a, b, .., y, z] if a.is_ascii_punctuation() && [a, a, a] == [b, y, z]
     );
-    let inside = |open, close| line.strip_prefix(open)?.strip_suffix(close);
-    let heading = (line.strip_suffix(':'))
-        .or_else(|| inside('[', ']'))
-        .or_else(|| inside('<', '>'));
-    let is_name = |name: &str| (name.chars()).all(|it| it.is_alphanumeric() || "-_.".contains(it));
-    let is_border = |letter: char| "<>[](){}*=|~".contains(letter);
-    let word = line.trim_matches(|it| is_border(it) || it == '/');
-    let is_decorated = line.starts_with(is_border)
-        && line.ends_with(is_border)
-        && (word.chars()).all(|it| it.is_alphabetic() || "-_.".contains(it));
-    is_framed
-        || is_decorated
-        || heading.is_some_and(is_name)
-        || !line.contains(|letter: char| letter.is_ascii_alphanumeric())
+    line.ends_with(':')
+        || (line.starts_with(is_bracket) && line.ends_with(is_bracket))
+        || is_framed
+        || !line.contains(|character: char| character.is_ascii_alphanumeric())
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
     use super::*;
     use crate::accounts::hash;
 
     const TOKEN: &str = "0f1e2d3c4b5a69788796a5b4c3d2e1f0";
 
-    fn parse(text: &str) -> TokenFile {
-        TokenFile::parse(text.as_bytes()).unwrap()
+    fn parse(text: &str) -> Result<Vec<String>, String> {
+        let file = TokenFile::parse(text.as_bytes())?;
+        Ok(file.secrets().map(str::to_owned).collect())
     }
 
-    fn other_lines() -> Vec<String> {
-        let fixed = "#|# old|  # old|#old|// old|//old|; old|/*old*/|<!--old-->|---|...|=====|\
-                     ────|```sh|-----BEGIN TOKEN-----|==admin==|[admin]|<token>|tokens:|token:|\
-                     token: # old|token: <token>|Admin tokens for production|\u{feff}#old|管理员";
-        let hash = hash(TOKEN);
-        let made = [
-            format!("#{TOKEN}"),
-            format!("/*\n{TOKEN}0\n*/"),
-            format!("<!-- old:\n{TOKEN}0\n-->"),
-            "//AdminTokenFile\n//4Zk1Qm9xLr0VbT7cYwA2Hs\n//4Zk1Qm9x+Lr0VbT7cYw2A==".to_owned(),
-            "</tokens>\n[[admin]]\n*admin*\n=admin=\n---production-admins".to_owned(),
-            format!("//{TOKEN}"),
-            format!("# token: {TOKEN}"),
-            format!("hash:  {hash}"),
-            format!("Hash:{hash}"),
-            hash,
+    #[derive(Clone, Debug)]
+    enum Line {
+        Token(String),
+        Ignored(String),
+        /// It has the word `s3cret`, unless it has no letters.
+        Invalid(String),
+    }
+
+    fn lines() -> impl Strategy<Value = Line> {
+        let invalid = prop_oneof![
+            r"(token: )?(;|//|/\*|<!--|```|---|===) ?s3cret[a-z0-9]{0,20}( ?\*/| ?-->)?",
+            r"[a-f0-9]{8} (/\*|<!--) ?s3cret",
+            r"(token: )?[<\[({*=|~]{1,2}/?s3cret[>\])}*=|~]{1,2}",
+            r"--s3cret--|__s3cret__|\+\+s3cret\+\+|s3cret:",
+            r"token:( # s3cret)?|token: #s3cret",
+            r"[-=_*.~─管]{1,10}",
+            r"(token: |Hash: ?)?(sha256|SHA256):[0-9a-f]{64}|hash: ?s3cret",
+            r"s3cret([ \t\u{a0}][a-z]{1,8}){1,3}",
+            r"s3cret\u{fffd}",
         ];
-        fixed.split('|').map(str::to_owned).chain(made).collect()
+        let ignored = r"[ \t]{0,2}(#[ -~]{0,30})?|hash:  sha256:[0-9a-f]{64}";
+        prop_oneof![
+            4 => "[0-9a-zA-Z]{20}".prop_map(Line::Token),
+            4 => ignored.prop_map(Line::Ignored),
+            1 => invalid.prop_map(Line::Invalid),
+        ]
     }
 
-    #[test]
-    fn comments_markers_and_hashes_are_never_tokens() {
-        for other in other_lines() {
-            let alone = parse(&format!("{other}\n#{TOKEN}"));
-            assert_eq!(alone.secrets().count(), 0, "{other}");
-            assert!(alone.first().unwrap_err().contains("no token"), "{other}");
-            for file in text::as_saved(&format!("\n{other}\n {TOKEN} \n{other}\n")) {
-                let file = TokenFile::parse(&file).unwrap();
-                assert_eq!(file.secrets().collect::<Vec<_>>(), [TOKEN], "{other}");
-                assert_eq!(file.first().unwrap(), TOKEN, "{other}");
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1),
+            cases: 1_000,
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn comments_markers_and_hashes_are_never_tokens(lines in vec(lines(), 1..8)) {
+            let (mut text, mut tokens) = ("# Admins\n".to_owned(), Vec::new());
+            for line in &lines {
+                let (Line::Token(content) | Line::Ignored(content) | Line::Invalid(content)) = line;
+                text.extend([content, "\n"]);
+                if let Line::Token(token) = line {
+                    tokens.push(token);
+                }
+            }
+            let invalid = lines.iter().position(|line| matches!(line, Line::Invalid(_)));
+            for file in text::as_saved(&text) {
+                match (TokenFile::parse(&file), invalid) {
+                    (Ok(file), None) => prop_assert!(file.secrets().eq(tokens.iter().copied())),
+                    (Err(error), Some(position)) => {
+                        let expected = format!("line {} is not a token", position + 2);
+                        prop_assert!(error.starts_with(&expected), "{error}");
+                        prop_assert!(!error.contains("s3cret"), "{error}");
+                    }
+                    (parsed, _) => prop_assert!(false, "{:?}", parsed.err()),
+                }
             }
         }
     }
@@ -255,53 +252,52 @@ mod tests {
             "--4Zk1Qm9x_Lr0VbT7cYwA",
             "eyJhbGciOiJIUzI1NiJ9.e30.c2ln",
             "p4$$#w0rd;[x]:größe",
+            "!4Zk1Qm9x%Lr0VbT7cYw?",
         ] {
-            assert_eq!(parse(token).secrets().collect::<Vec<_>>(), [token]);
+            assert_eq!(parse(&format!("# ours\n{token}")).unwrap(), [token]);
         }
+        assert!(parse("//4Zk1Qm9x+Lr0VbT7cYw2A==").is_err());
     }
 
     #[test]
     fn passphrase_is_a_token_only_in_a_file_of_one_line() {
-        assert_eq!(parse("\nopen sesame\r\n").first().unwrap(), "open sesame");
-        assert!(parse("Admin tokens\n#old").first().is_err());
-    }
-
-    #[test]
-    fn block_comment_starts_after_a_token_but_not_within_a_comment() {
-        for text in [
-            "a1 /* old:\nb2\n*/\nc3",
-            "# /*\na1 # /*\nc3",
-            "a1 <!-- b2 -->\nc3",
-        ] {
-            assert_eq!(parse(text).secrets().collect::<Vec<_>>(), ["a1", "c3"]);
+        assert_eq!(parse("\nopen sesame\r\n").unwrap(), ["open sesame"]);
+        for text in ["Admin tokens\n#old", "a1 /* old */", "// open sesame"] {
+            assert!(parse(text).is_err(), "{text}");
         }
     }
 
     #[test]
     fn label_and_trailing_comment_are_not_part_of_the_secret() {
-        let labelled = format!("token: {TOKEN}");
-        for (line, sent) in [
-            (format!("{TOKEN}\t# Ada's"), TOKEN),
-            (format!("{labelled} # Ada's"), &labelled),
+        for line in [
+            format!("{TOKEN}\t# Ada's"),
+            format!("token: {TOKEN} # Ada's"),
         ] {
-            let file = parse(&line);
-            assert_eq!(file.secrets().collect::<Vec<_>>(), [TOKEN]);
-            assert_eq!(file.first().unwrap(), sent);
-            assert_eq!((secret(&line), secret(sent)), (TOKEN, TOKEN));
+            assert_eq!(parse(&line).unwrap(), [TOKEN]);
+            assert_eq!(secret(&line), TOKEN);
         }
     }
 
     #[test]
+    fn output_of_the_token_command_is_a_token_file() {
+        let second_line = format!("hash:  {}\n", hash(TOKEN));
+        let output = format!("token: {TOKEN}\n{second_line}");
+        assert_eq!(parse(&output).unwrap(), [TOKEN]);
+        let only_hash = TokenFile::parse(second_line.as_bytes()).unwrap();
+        assert!(
+            only_hash
+                .first()
+                .unwrap_err()
+                .contains("the hash of a token")
+        );
+    }
+
+    #[test]
     fn warnings_name_lines_without_quoting_them() {
-        assert!(parse(&format!("# a\n---\n{TOKEN}")).warnings().is_empty());
-        let file = TokenFile::parse(b"# J\xf6rg\ns3cret phrase\ns3cret\xe4\ns3cret # J\xf6rg");
-        let file = file.unwrap();
-        assert_eq!(file.secrets().collect::<Vec<_>>(), ["s3cret"]);
-        let warnings = file.warnings();
-        let expected = ["line 2 is ignored", "line 3 is not", "line 4 has fewer"];
-        assert_eq!(warnings.len(), expected.len());
-        for (warning, expected) in warnings.iter().zip(expected) {
-            assert!(warning.contains(expected) && !warning.contains("s3cret"));
-        }
+        let file = TokenFile::parse(format!("# ours\n{TOKEN}\ns3cret").as_bytes());
+        let [warning] = &file.unwrap().warnings()[..] else {
+            panic!("expected one warning");
+        };
+        assert!(warning.contains("line 3 has fewer") && !warning.contains("s3cret"));
     }
 }

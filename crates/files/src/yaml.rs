@@ -1,6 +1,5 @@
 //! YAML files. Errors name a line, and are meant for the file's author.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -34,17 +33,7 @@ where
 }
 
 fn parse_with<T: DeserializeOwned>(file: &[u8], layout: Option<&str>) -> Result<T, String> {
-    let bytes = text::normalize(file)?;
-    let text = String::from_utf8_lossy(&bytes);
-    if let Cow::Owned(text) = &text {
-        let is_damaged = |event: &Event<'_>| {
-            let value = event.scalar();
-            value.is_some_and(|(value, _)| value.contains(char::REPLACEMENT_CHARACTER))
-        };
-        if let Some(line) = lines_of(text, is_damaged).next() {
-            return Err(text::not_utf8(line));
-        }
-    }
+    let text = text::decode(file)?;
     // Parse `off` and `no` as strings, since they may be a log level or a cluster ID. Templates often
     // quote numbers and booleans.
     let options = serde_yaml::options! { strict_booleans: true, coerce_quoted_scalars: true };
@@ -52,19 +41,18 @@ fn parse_with<T: DeserializeOwned>(file: &[u8], layout: Option<&str>) -> Result<
         .map_err(|error| explain(error.without_snippet(), &text, layout))
 }
 
-/// Returns the line of each matching event, up to the first syntax error.
-fn lines_of(text: &str, is_wanted: impl Fn(&Event<'_>) -> bool) -> impl Iterator<Item = usize> {
+/// Returns the line on which the second document starts. The error has the line of its content.
+fn second_document(text: &str) -> Option<u64> {
     let events = Parser::new_from_str(text).map_while(Result::ok);
-    events.filter_map(move |(event, span)| is_wanted(&event).then(|| span.start.line()))
+    let mut starts = events.filter(|(event, _)| matches!(event, Event::DocumentStart { .. }));
+    starts.nth(1).map(|(_, span)| span.start.line() as u64)
 }
 
 fn explain(error: &Error, text: &str, layout: Option<&str>) -> String {
     let line = error.location().map_or(1, |location| location.line());
     match (error, layout) {
         (Error::MultipleDocuments { .. }, _) => {
-            let second =
-                lines_of(text, |event| matches!(event, Event::DocumentStart { .. })).nth(1);
-            let line = second.map_or(line, |line| line as u64);
+            let line = second_document(text).unwrap_or(line);
             format!(
                 "line {line} starts a second YAML document, but the file must have only one; \
                  remove the `---` or `...` between them"
@@ -135,27 +123,6 @@ mod tests {
     fn quoted_number_or_boolean_is_read_like_a_plain_one() {
         for file in ["[8080, true]", r#"["8080", 'true']"#] {
             assert_eq!(parse(file.as_bytes()), Ok((8080_u16, true)), "{file}");
-        }
-    }
-
-    #[test]
-    fn byte_that_is_not_utf8_is_ignored_in_a_comment_and_rejected_elsewhere() {
-        let file = "# one\na: b # two\nc: 'd # e'\nf: [g#h] # three\ni: |\n  j\n";
-        let expected: Value = parse(file.as_bytes()).unwrap();
-        for (position, letter) in file.char_indices().filter(|(_, it)| it.is_alphabetic()) {
-            for byte in [0x80, 0x92, 0xc3, 0xe4, 0xfc] {
-                let mut damaged = file.as_bytes().to_vec();
-                damaged.insert(position + 1, byte);
-                let line = file[..=position].lines().count();
-                let before = file[..position].rsplit('\n').next().unwrap();
-                let is_comment = before.contains("# ") && !before.contains('\'');
-                let wanted = if is_comment {
-                    Ok(expected.clone())
-                } else {
-                    Err(text::not_utf8(line))
-                };
-                assert_eq!(parse(&damaged), wanted, "{byte:x} after {letter}");
-            }
         }
     }
 

@@ -178,8 +178,12 @@ pub fn value<'a>(secret: &'a Secret, key: &str) -> Result<&'a [u8], String> {
 /// Returns the PEM file under `key`, repaired so that nodes of any release can read a copy.
 pub fn pem_text(secret: &Secret, key: &str) -> Result<String, String> {
     let text = String::from_utf8(clean_pem(value(secret, key)?)).ok();
-    text.filter(|text| !text.contains('\0'))
-        .ok_or_else(|| format!("{key} is binary, such as DER or PKCS#12; convert it to PEM"))
+    text.filter(|text| !text.contains('\0')).ok_or_else(|| {
+        format!(
+            "{key} is binary, such as DER or PKCS#12, or UTF-16 without a byte order mark; \
+                 convert it to PEM in UTF-8"
+        )
+    })
 }
 
 /// Encodes certificates as a PEM bundle.

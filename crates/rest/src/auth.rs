@@ -255,7 +255,7 @@ impl AdminAuth {
     /// Authenticates an admin request from `peer`.
     ///
     /// The token file is read on every request. Admin requests are rare, and this way a rotated
-    /// file always takes effect. If the file is unreadable, all requests are denied.
+    /// file always takes effect. If the file is unreadable or invalid, all requests are denied.
     pub async fn admit(
         &self,
         headers: &HeaderMap,
@@ -275,7 +275,7 @@ async fn read_tokens(file: &Path) -> Result<TokenFile, AuthError> {
     let read = read.unwrap_or_else(|error| Err(error.to_string()));
     read.map_err(|reason| {
         tracing::warn!(file = %file.display(), reason, "failed to load the admin token file");
-        AuthError::Forbidden("the server cannot read its admin token file".to_owned())
+        AuthError::Forbidden("the server cannot read its admin token file; see its log".to_owned())
     })
 }
 
@@ -430,7 +430,7 @@ mod tests {
             auth.admit(&headers, local).await.is_ok()
         };
         let hash = format!("hash:  {}", hash("current"));
-        let others = ["#", "# old", "#old", "---", "Admin tokens", &hash];
+        let others = ["#", "# old", "#old", &hash];
         for last in ["current", "# current"] {
             std::fs::write(&file, format!("{}\n{last}\n", others.join("\n"))).unwrap();
             for other in others.into_iter().chain(["old", "# current", ""]) {
@@ -438,6 +438,26 @@ mod tests {
             }
             assert_eq!(admits("current").await, last == "current");
             assert!(auth.admit(&HeaderMap::new(), local).await.is_err());
+        }
+    }
+
+    #[tokio::test]
+    async fn token_file_that_becomes_invalid_admits_no_client() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let auth = AdminAuth::new(Some(file.path().to_owned()));
+        let admits = async |token: &str| {
+            let headers = with(AUTHORIZATION, &format!("Bearer {token}"));
+            auth.admit(&headers, Some(peer("127.0.0.1:9")))
+                .await
+                .is_ok()
+        };
+        for revoked in ["// old", ";old", "/*\nold\n*/", "<!--\nold\n-->"] {
+            std::fs::write(&file, "current\nold\n").unwrap();
+            assert!(admits("old").await);
+            std::fs::write(&file, format!("current\n{revoked}\n")).unwrap();
+            for token in revoked.lines().chain(["old", "current"]) {
+                assert!(!admits(token).await, "{token} in {revoked}");
+            }
         }
     }
 

@@ -5,7 +5,6 @@ mod decode_error;
 pub(crate) mod json;
 mod read;
 mod shape;
-mod value;
 
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -21,6 +20,7 @@ use http::header::{CONTENT_TYPE, IF_MATCH};
 use http::request::Parts;
 use serde::de::DeserializeOwned;
 
+use self::decode_error::DecodeError;
 pub(crate) use self::read::{LINEARIZABLE, LOCAL, Read, freshness};
 use self::shape::ShapeLimits;
 use crate::auth::{Caller, admission};
@@ -149,7 +149,7 @@ where
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
         match RawPathParams::from_request_parts(parts, state).await {
-            Ok(given) => value::parameters(&given).map(Self),
+            Ok(given) => parameters(&Vec::from_iter(&given)).map(Self),
             Err(rejection) => Err(ApiError::new(Code::InvalidParameter, rejection.body_text())),
         }
     }
@@ -168,7 +168,25 @@ where
 }
 
 fn params<T: DeserializeOwned>(parts: &Parts) -> Result<T, ApiError> {
-    value::parameters(query_pairs(parts))
+    let pairs = query_pairs(parts);
+    parameters(&borrowed(&pairs))
+}
+
+fn borrowed(pairs: &[(String, String)]) -> Vec<(&str, &str)> {
+    let pairs = pairs.iter();
+    pairs.map(|(name, text)| (&**name, &**text)).collect()
+}
+
+/// Deserialises path or query parameters. `serde_urlencoded` parses numbers and booleans from text,
+/// but accepts only a query string.
+fn parameters<T: DeserializeOwned>(given: &[(&str, &str)]) -> Result<T, ApiError> {
+    let mut encoder = form_urlencoded::Serializer::new(String::new());
+    let query = encoder.extend_pairs(given).finish();
+    let pairs = serde_urlencoded::Deserializer::new(form_urlencoded::parse(query.as_bytes()));
+    serde_path_to_error::deserialize(pairs).map_err(|error| {
+        let error = DecodeError::new(error.path(), &error.inner().to_string());
+        error.in_parameters(given).into()
+    })
 }
 
 /// Splits the query string into name-value pairs. Any string can be split, so this never fails.

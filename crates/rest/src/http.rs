@@ -3,9 +3,9 @@
 mod connector;
 pub(crate) mod controller_port;
 pub(crate) mod forward;
-mod parse_errors;
 pub(crate) mod respond;
 pub(crate) mod server;
 pub(crate) mod sized;
 pub(crate) mod streaming;
 pub(crate) mod tls;
+mod write_timeout;

@@ -119,7 +119,8 @@ impl<'a> Pem<'a> {
         }
         pem.text = clean_pem(&bytes);
         if pem.text.contains(&0) {
-            let reason = "the file is binary, such as DER or PKCS#12; convert it to PEM";
+            let reason = "the file is binary, such as DER or PKCS#12, or UTF-16 without a byte \
+                          order mark; convert it to PEM in UTF-8";
             return Err(pem.unusable(reason));
         }
         Ok(pem)

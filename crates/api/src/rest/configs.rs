@@ -13,15 +13,18 @@ use super::topics::ConfigValue;
 pub struct AlterConfigsRequest {
     /// Configs to set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "super::unique_keys::optional")]
     pub set: Option<BTreeMap<String, ConfigValue>>,
     /// Configs to reset to their defaults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delete: Option<Vec<String>>,
     /// Comma-separated items to add to list configs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "super::unique_keys::optional")]
     pub append: Option<BTreeMap<String, ConfigValue>>,
     /// Comma-separated items to remove from list configs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "super::unique_keys::optional")]
     pub subtract: Option<BTreeMap<String, ConfigValue>>,
 }
 

@@ -30,6 +30,7 @@ pub struct SetFeaturesRequest {
     /// Flags to enable (true) or disable (false). A flag can only be enabled if every registered
     /// broker supports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "super::unique_keys::optional")]
     pub flags: Option<BTreeMap<String, bool>>,
 }
 

@@ -276,9 +276,11 @@ pub struct KafkaQuota {
 pub struct AlterQuotasRequest {
     /// The `user`, the `client-id`, both, or the `ip` that the quotas apply to. A null name selects
     /// the default.
+    #[serde(deserialize_with = "super::unique_keys::required")]
     pub entity: BTreeMap<String, Option<String>>,
     /// Quotas to set, such as `producer_byte_rate`. Each value is a number greater than 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "super::unique_keys::optional")]
     pub set: Option<BTreeMap<String, ConfigValue>>,
     /// Names of the quotas to delete.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -32,6 +32,7 @@ pub struct CreateTopicRequest {
     pub assignments: Option<Vec<Vec<u32>>>,
     /// Topic config overrides, using Kafka's names such as `retention.ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "super::unique_keys::optional")]
     pub configs: Option<BTreeMap<String, ConfigValue>>,
 }
 

@@ -320,7 +320,6 @@ mod tests {
             ("pass word ", "pass word "),
             ("\u{feff}a=b,c\r\n", "a=b,c"),
             ("one\r\ntwo\n\n", "one\ntwo"),
-            ("a\0b\0\n\0", "ab"),
         ] {
             assert_eq!(read_value(content.as_bytes()).unwrap(), expected);
         }

@@ -264,13 +264,14 @@ mod tests {
                 prop::sample::subsequence(vec![0_u32, 1, 2, 101, 0x7fff_ffff], 1..5).prop_shuffle(),
                 0..6,
             ),
-            bom in "\u{feff}?",
             newline in "\r?\n",
         ) {
             let assignment = |((topic, number), replicas)| Assignment::new(topic, number, replicas);
             let plan: Vec<Assignment> = drawn.into_iter().map(assignment).collect();
-            let text = format!("{bom}{}", render(plan.clone()).replace('\n', &newline));
+            let plain = render(plan.clone()).replace('\n', &newline);
+            let text = format!("\u{feff}{plain}");
             for bytes in [
+                plain.into_bytes(),
                 text.as_bytes().to_vec(),
                 text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
                 text.encode_utf16().flat_map(u16::to_be_bytes).collect(),

@@ -49,7 +49,7 @@ pub(super) fn files(
 /// Returns the user's properties, decoded as Latin-1 so that every byte survives.
 fn own_properties(workspace: &mut Workspace, inventory: &Inventory) -> anyhow::Result<String> {
     let file = workspace.source(FILE, include_str!("templates/own.properties"))?;
-    let file = text::normalize(&file).map_err(|why| anyhow!("{FILE}: {why}"))?;
+    let file = text::properties_bytes(&file).map_err(|why| anyhow!("{FILE}: {why}"))?;
     let parsed = Properties::parse(&file).map_err(|why| anyhow!("{FILE}: {why}"))?;
     let values = parsed.into_values();
     for key in ["node.id", "broker.id"] {

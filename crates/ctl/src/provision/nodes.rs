@@ -144,7 +144,8 @@ pub(super) fn unit(
     name: &str,
     initial: &str,
 ) -> anyhow::Result<Vec<u8>> {
-    text::normalize(&workspace.source(name, initial)?).map_err(|why| anyhow!("{name}: {why}"))
+    let unit = text::decode(&workspace.source(name, initial)?);
+    Ok(unit.map_err(|why| anyhow!("{name}: {why}"))?.into_bytes())
 }
 
 /// Returns the script that installs a host's directory for a service, which runs as `user`.

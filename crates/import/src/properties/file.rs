@@ -58,7 +58,8 @@ impl Properties {
     }
 }
 
-/// Formats one line, in ASCII. The key must need no escaping.
+/// Formats one line, in ASCII. The key must need no escaping. The writer of `java-properties` does
+/// not pad a `\u` escape to four digits, so Java would misread its output.
 pub(super) fn line(key: &str, value: &str) -> String {
     let mut line = format!("{key}=");
     for unit in value.encode_utf16() {

@@ -17,8 +17,14 @@ pub struct Token(String);
 impl Token {
     /// Reads the first token from a Secret, which nodes mount as a token file.
     pub fn of(secret: &Secret) -> Option<Self> {
-        let bytes = secret.data.as_ref()?.get(key::TOKEN)?;
-        TokenFile::parse(&bytes.0).ok()?.first().ok().map(Self)
+        Self::parse(secret).ok()
+    }
+
+    /// Like [`Self::of`], but explains why there is no token.
+    pub(crate) fn parse(secret: &Secret) -> Result<Self, String> {
+        let bytes = secret.data.as_ref().and_then(|data| data.get(key::TOKEN));
+        let bytes = bytes.ok_or("the key is missing")?;
+        TokenFile::parse(&bytes.0)?.first().map(Self)
     }
 
     /// Reads the operator's admin token for a quorum.
@@ -27,8 +33,9 @@ impl Token {
         let name = names::operator_token(cluster.instance());
         let secret = secrets.get_opt(&name).await;
         let secret = secret.doing(format!("reading Secret {name}"))?;
-        let token = secret.as_ref().and_then(Self::of);
-        token.ok_or_else(|| Error::Interrupted(format!("Secret {name} does not exist yet")))
+        let missing = || Error::Interrupted(format!("Secret {name} does not exist yet"));
+        Self::parse(&secret.ok_or_else(missing)?)
+            .map_err(|why| Error::Interrupted(format!("Secret {name} has no token ({why})")))
     }
 
     /// Returns the raw token for use in a request.

@@ -54,12 +54,12 @@ impl Actor<'_> {
     pub(super) async fn create_token(&self) -> Result<bool, Error> {
         let secret: Secret = self.desired.token_secret(&random_token());
         let found = self.create_or_read(&secret).await?;
-        if Token::of(&found).is_some() {
+        let Err(why) = Token::parse(&found) else {
             return Ok(true);
-        }
+        };
         Err(Error::Unusable(format!(
-            "Secret {} has no token under the key `token`; delete the Secret so that the operator \
-             recreates it",
+            "Secret {} has no token under the key `token` ({why}); correct the Secret, or delete \
+             it so that the operator recreates it",
             found.name_any()
         )))
     }

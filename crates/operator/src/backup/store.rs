@@ -251,8 +251,7 @@ impl Values<'_> {
         let data = self.0.and_then(|secret| secret.data.as_ref());
         let value = data.and_then(|data| data.get(key));
         value.map_or_else(String::new, |value| {
-            let bytes = text::normalize(&value.0).unwrap_or_else(|_| value.0.clone());
-            String::from_utf8_lossy(&bytes).trim().to_owned()
+            text::decode_lossy(&value.0).trim().to_owned()
         })
     }
 

@@ -1,131 +1,114 @@
-//! Deserialisation errors that report the field, its value and what was expected.
-
-use std::fmt;
+//! Turns serde's errors into problems that name the field. Serde reports the kind of an error only
+//! in its message, so `tests/errors.txt` has a case for each kind.
 
 use dmq_api::problem::Problem;
 use dmq_api::status::Code;
 use dmq_metadata::{FeatureLevel, PARTITIONS_PER_COMMAND_MAX};
-use serde::de::{self, Expected, Unexpected};
+use serde_path_to_error::Path;
 
 use crate::error::ApiError;
 
+/// Maximum number of characters that an error quotes of a request.
+const QUOTED_CHARS_MAX: usize = 150;
+
 /// Why a value could not be deserialised into its target type.
-#[derive(Debug, thiserror::Error)]
-#[error("{path} is {found}: {rule}")]
 pub(super) struct DecodeError {
     code: Code,
-    /// Path of the field, relative to the value being deserialised. Empty for that value itself.
-    path: String,
-    /// The field's value, or a description such as "missing".
-    found: String,
-    rule: String,
+    field: String,
+    /// Follows the field's name and "is".
+    reason: String,
 }
 
 impl DecodeError {
-    /// Reports that the current value is invalid. The enclosing array or object adds the path.
-    pub(super) fn here(code: Code, expected: impl fmt::Display) -> Self {
-        Self::of_field(code, "", "", format!("expected {expected}"))
+    /// Wrong types and unknown or duplicate fields are malformed requests (400). Out-of-range
+    /// numbers, unknown variants and missing fields are validation failures (422).
+    pub(super) fn new(path: &Path, message: &str) -> Self {
+        let path = path.iter().next().map(|_| path.to_string());
+        let named = |prefix| {
+            let name = message.strip_prefix(prefix)?.strip_suffix('`')?;
+            Some(match &path {
+                Some(parent) => format!("{parent}.{name}"),
+                None => name.to_owned(),
+            })
+        };
+        if let Some(field) = named("missing field `") {
+            return Self::of(Code::InvalidRequest, &field, "missing but required".into());
+        }
+        if let Some(field) = named("duplicate field `") {
+            let reason = "duplicated: it must appear only once".into();
+            return Self::of(Code::DuplicateField, &field, reason);
+        }
+        let field = path.as_deref().unwrap_or("body");
+        let (found, expected) = message.rsplit_once(", expected ").unzip();
+        let expected = expected.map(|expected| in_json_terms(expected, field));
+        if message.starts_with("unknown field `") {
+            let expected = expected.as_deref().unwrap_or("nothing");
+            let reason = format!("unknown: expected {expected}");
+            return Self::of(Code::UnknownField, field, reason);
+        }
+        let code = if message.starts_with("invalid type: ") {
+            Code::InvalidType
+        } else {
+            Code::InvalidRequest
+        };
+        let found = found.unwrap_or(message);
+        let found = ["invalid type: ", "invalid value: "]
+            .into_iter()
+            .find_map(|kind| found.strip_prefix(kind))
+            .unwrap_or(found);
+        let expected = expected.map_or_default(|expected| format!(", expected {expected}"));
+        let reason = format!("invalid: {}{expected}", shortened(found));
+        Self::of(code, field, reason)
     }
 
-    /// Reports a duplicate field.
-    pub(super) fn duplicate(field: &str) -> Self {
-        let rule = "it must appear only once".to_owned();
-        Self::of_field(Code::DuplicateField, field, "duplicated", rule)
-    }
-
-    fn of_field(code: Code, field: &str, found: &str, rule: String) -> Self {
+    fn of(code: Code, field: &str, reason: String) -> Self {
+        let field = shortened(field);
         Self {
             code,
-            path: field.to_owned(),
-            found: found.to_owned(),
-            rule,
+            field,
+            reason,
         }
     }
 
-    /// Prefixes the path with `step`, the key or index of `value` in the enclosing object or array.
-    pub(super) fn within(mut self, step: &str, value: impl fmt::Display) -> Self {
-        if self.path.is_empty() {
-            self.found = value.to_string();
-            self.rule = range_of(step).unwrap_or(self.rule);
+    /// Adapts the error to query or path parameters, for which serde does not quote the value.
+    pub(super) fn in_parameters(mut self, given: &[(&str, &str)]) -> Self {
+        let value = given.iter().find(|(name, _)| *name == self.field);
+        if let (Some((_, value)), Some(rule)) = (value, self.reason.strip_prefix("invalid: ")) {
+            let rule = match rule {
+                "invalid digit found in string" => "expected an integer that is not negative",
+                other => other,
+            };
+            self.reason = format!("'{}': {rule}", shortened(value).escape_debug());
         }
-        let is_name = !self.path.is_empty() && !self.path.starts_with('[');
-        let dot = if is_name { "." } else { "" };
-        self.path = format!("{step}{dot}{}", self.path);
+        self.code = Code::InvalidParameter;
         self
     }
-
-    /// Uses `body` as the field name if the top-level value itself is invalid.
-    pub(super) fn in_body(self, body: impl fmt::Display) -> Self {
-        if self.path.is_empty() {
-            return self.within("body", body);
-        }
-        self
-    }
-
-    /// Changes the error code to the one for query and path parameters.
-    pub(super) fn in_parameters(self) -> Self {
-        let code = Code::InvalidParameter;
-        Self { code, ..self }
-    }
-}
-
-/// Describes the valid range of numeric fields whose range is narrower than their type's.
-fn range_of(field: &str) -> Option<String> {
-    let range = match field {
-        "numPartitions" | "partitionCount" => format!("from 1 to {PARTITIONS_PER_COMMAND_MAX}"),
-        "replicationFactor" => "from 1 to the number of registered brokers".to_owned(),
-        "port" => "from 1 to 65535".to_owned(),
-        "featureLevel" => format!("up to {}", FeatureLevel::MAX),
-        _ => return None,
-    };
-    Some(format!("expected an integer {range}"))
 }
 
 impl From<DecodeError> for ApiError {
     fn from(error: DecodeError) -> Self {
-        Self::from(Problem::new(error.code, error.to_string()).with_field(error.path))
+        let detail = format!("{} is {}", error.field, error.reason);
+        Self::from(Problem::new(error.code, detail).with_field(error.field))
     }
 }
 
-/// Maps serde's error kinds to error codes. Wrong types and unknown or duplicate fields are
-/// malformed requests (400). Out-of-range numbers, unknown variants and missing fields are
-/// validation failures (422).
-impl de::Error for DecodeError {
-    fn custom<T: fmt::Display>(rule: T) -> Self {
-        Self::of_field(Code::InvalidRequest, "", "", rule.to_string())
-    }
-
-    fn invalid_type(_: Unexpected<'_>, expected: &dyn Expected) -> Self {
-        Self::here(Code::InvalidType, expected)
-    }
-
-    fn invalid_value(_: Unexpected<'_>, expected: &dyn Expected) -> Self {
-        Self::here(Code::InvalidRequest, expected)
-    }
-
-    fn unknown_variant(_: &str, known: &'static [&'static str]) -> Self {
-        Self::here(Code::InvalidRequest, one_of(known))
-    }
-
-    fn unknown_field(field: &str, known: &'static [&'static str]) -> Self {
-        let rule = format!("expected {}", one_of(known));
-        Self::of_field(Code::UnknownField, field, "unknown", rule)
-    }
-
-    fn missing_field(field: &'static str) -> Self {
-        let rule = "this field is required".to_owned();
-        Self::of_field(Code::InvalidRequest, field, "missing", rule)
-    }
-
-    fn duplicate_field(field: &'static str) -> Self {
-        Self::duplicate(field)
-    }
+/// Replaces the name of a Rust type, and gives the range of a field if it is narrower.
+fn in_json_terms(expected: &str, field: &str) -> String {
+    let range = match (expected, field.rsplit('.').next().unwrap_or(field)) {
+        ("u32", "numPartitions" | "partitionCount") => format!("1 to {PARTITIONS_PER_COMMAND_MAX}"),
+        ("u32", "replicationFactor") => "1 to the number of registered brokers".to_owned(),
+        ("u32", "featureLevel") => format!("0 to {}", FeatureLevel::MAX),
+        ("u16", "port") => format!("1 to {}", u16::MAX),
+        ("u16", _) => format!("0 to {}", u16::MAX),
+        ("u32", _) => format!("0 to {}", u32::MAX),
+        ("u64", _) => format!("0 to {}", u64::MAX),
+        ("i16" | "i32" | "i64", _) => return "an integer".to_owned(),
+        _ if expected.starts_with("struct ") => return "an object".to_owned(),
+        _ => return expected.replace('`', ""),
+    };
+    format!("an integer from {range}")
 }
 
-/// Formats the allowed values for an error message.
-pub(super) fn one_of(known: &[&str]) -> String {
-    match known {
-        [] => "nothing".to_owned(),
-        _ => format!("one of {}", known.join(", ")),
-    }
+fn shortened(text: &str) -> String {
+    text.chars().take(QUOTED_CHARS_MAX).collect()
 }

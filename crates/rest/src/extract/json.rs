@@ -1,11 +1,11 @@
 //! Strict parsing of JSON request bodies.
 
+use dmq_api::problem::Problem;
 use dmq_api::status::Code;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
-use super::body::BODY_BYTES_MAX;
+use super::decode_error::DecodeError;
 use super::shape::ShapeLimits;
-use super::value::Value;
 use crate::error::ApiError;
 
 /// Some tools prepend this to UTF-8 text.
@@ -17,41 +17,54 @@ pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
 }
 
 pub(super) fn check(body: &[u8], limits: ShapeLimits) -> Result<(), ApiError> {
-    reject_utf16(body)?;
+    if body.contains(&0) {
+        let detail = "the body is binary, UTF-16 or UTF-32; send JSON as UTF-8";
+        return Err(ApiError::new(Code::MalformedJson, detail));
+    }
     limits.check(body)
 }
 
 /// Parses a body that has passed [`check`].
 pub(super) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
-    if body.len() > BODY_BYTES_MAX {
-        // A `Value` gives better errors, but needs many times the body's memory.
-        let invalid = |error| ApiError::new(Code::MalformedJson, format!("invalid body: {error}"));
-        return serde_json::from_slice(body).map_err(invalid);
+    // Serde would read `[]` as a request with every default, which may mean "all partitions".
+    if body.trim_ascii_start().starts_with(b"[") {
+        let problem = Problem::new(Code::InvalidType, "body is an array: expected an object");
+        return Err(problem.with_field("body").into());
     }
-    let value: Value = serde_json::from_slice(body).map_err(|error| {
-        let detail = format!("the body is not valid JSON: {error}");
-        ApiError::new(Code::MalformedJson, detail)
-    })?;
-    value.read()
+    let mut parser = serde_json::Deserializer::from_slice(body);
+    let request = serde_path_to_error::deserialize(&mut parser);
+    let request = request.map_err(|error| explain(&error, body))?;
+    parser.end().map_err(|error| malformed(&error))?;
+    Ok(request)
 }
 
-/// Detects UTF-16 by a byte order mark or by a zero in the first two bytes, which works because
-/// JSON starts with an ASCII character.
-fn reject_utf16(body: &[u8]) -> Result<(), ApiError> {
-    match body {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, _, ..] | [_, 0, ..] => {
-            let detail = "the body is encoded as UTF-16 or UTF-32; send JSON as UTF-8";
-            Err(ApiError::new(Code::MalformedJson, detail))
-        }
-        _ => Ok(()),
+fn explain(error: &serde_path_to_error::Error<serde_json::Error>, body: &[u8]) -> ApiError {
+    // A syntax error takes precedence, even if it follows the invalid field.
+    if let Err(syntax) = serde_json::from_slice::<IgnoredAny>(body) {
+        return malformed(&syntax);
     }
+    let text = error.inner().to_string();
+    let message = match text
+        .rsplit_once(" at line ")
+        .map_or(&*text, |(message, _)| message)
+    {
+        // The parser reports a wrong type in place of an enum as a syntax error.
+        "expected value" => "invalid type: wrong type, expected a string",
+        message if error.inner().is_data() => message,
+        _ => return malformed(error.inner()),
+    };
+    DecodeError::new(error.path(), message).into()
+}
+
+fn malformed(error: &serde_json::Error) -> ApiError {
+    let detail = format!("the body is not valid JSON: {error}");
+    ApiError::new(Code::MalformedJson, detail)
 }
 
 #[cfg(test)]
 mod tests {
     use axum::response::IntoResponse;
-    use dmq_api::problem::Problem;
     use dmq_api::rest::quorum::InitializeRequest;
     use dmq_api::rest::topics::CreateTopicRequest;
     use http_body_util::BodyExt;
@@ -85,6 +98,7 @@ mod tests {
         check(&[
             ("{", "MALFORMED_JSON", None, "EOF"),
             ("", "MALFORMED_JSON", None, "EOF"),
+            (r#"{"nope": 1"#, "MALFORMED_JSON", None, "EOF"),
             ("{} {}", "MALFORMED_JSON", None, "trailing"),
             (
                 r#"{"numPartitions": NaN}"#,
@@ -137,13 +151,13 @@ mod tests {
                 r#"{"numPartitions": "3"}"#,
                 "INVALID_TYPE",
                 Some("numPartitions"),
-                "is \"3\": expected an integer",
+                "\"3\", expected an integer",
             ),
             (
                 r#"{"numPartitions": 1.5}"#,
                 "INVALID_TYPE",
                 Some("numPartitions"),
-                "is 1.5: expected an integer",
+                "`1.5`, expected an integer",
             ),
             (
                 r#"{"configs": {"a": []}}"#,
@@ -217,14 +231,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn array_in_place_of_an_object_is_rejected() {
-        let body = r#"{"voters": [[1, "00000000-0000-4000-8000-000000000001"]]}"#;
-        let problem = problem_of::<InitializeRequest>(body).await;
-        assert_eq!(
-            (problem.status, problem.field.as_deref()),
-            (400, Some("voters[0]"))
-        );
-        assert!(problem.detail.contains("an object"), "{problem:?}");
+    async fn error_quotes_only_the_start_of_a_long_value() {
+        let long = "a".repeat(10_000);
+        for body in [
+            format!(r#"{{"numPartitions": "{long}"}}"#),
+            format!(r#"{{"{long}": 1}}"#),
+        ] {
+            let detail = problem_of::<CreateTopicRequest>(&body).await.detail;
+            assert!(
+                detail.len() < 500 && detail.contains("expected"),
+                "{detail}"
+            );
+        }
     }
 
     #[test]

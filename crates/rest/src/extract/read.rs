@@ -12,8 +12,7 @@ use serde::de::DeserializeOwned;
 use utoipa::IntoParams;
 use utoipa::openapi::path::ParameterIn;
 
-use super::decode_error::one_of;
-use super::{query_pairs, timeout, value};
+use super::{borrowed, parameters, query_pairs, timeout};
 use crate::error::ApiError;
 
 /// The fields of [`ReadQuery`].
@@ -40,14 +39,13 @@ where
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
         let pairs = query_pairs(parts);
-        let (shared, own): (Vec<_>, Vec<_>) = pairs
-            .iter()
-            .map(|(name, text)| (name.as_str(), text.as_str()))
+        let (shared, own): (Vec<_>, Vec<_>) = borrowed(&pairs)
+            .into_iter()
             .partition(|(name, _)| SHARED.contains(name));
-        let query = value::parameters(own.iter().copied());
+        let query = parameters(&own);
         Ok(Self {
             query: query.map_err(|error| unknown_parameter::<Q>(&own).unwrap_or(error))?,
-            freshness: freshness(&value::parameters(shared)?)?,
+            freshness: freshness(&parameters(&shared)?)?,
         })
     }
 }
@@ -58,7 +56,7 @@ fn unknown_parameter<Q: IntoParams>(given: &[(&str, &str)]) -> Option<ApiError> 
     let own = own.iter().map(|parameter| parameter.name.as_str());
     let known: Vec<&str> = SHARED.into_iter().chain(own).collect();
     let (name, _) = given.iter().find(|(name, _)| !known.contains(name))?;
-    let detail = format!("{name} is unknown: expected {}", one_of(&known));
+    let detail = format!("{name} is unknown: expected one of {}", known.join(", "));
     let problem = Problem::new(Code::InvalidParameter, detail);
     Some(problem.with_field(*name).into())
 }

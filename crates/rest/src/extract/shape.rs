@@ -1,6 +1,8 @@
 //! Limits the shape of a JSON body before it is parsed. Its size alone is not enough, because a
 //! value of two bytes can take hundreds in memory. The limits know no request type, so they also
 //! cover unknown fields and whatever `serde` buffers.
+//!
+//! `serde_json` has no such limits, and copies a string before a visitor can see its length.
 
 use dmq_api::problem::Problem;
 use dmq_api::status::Code;

@@ -32,7 +32,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tower::ServiceExt;
 
-use super::parse_errors::ProblemStream;
+use super::write_timeout::WriteTimeout;
 use crate::Surface;
 use crate::auth::PeerAddr;
 use crate::error::ApiError;
@@ -52,8 +52,8 @@ const URI_BYTES_MAX: usize = 8 * 1024;
 /// Maximum combined size of all header names and values.
 const HEADER_BYTES_MAX: usize = 16 * 1024;
 const HEADERS_MAX: usize = 64;
-/// Hyper's limit on the request head. It exceeds the limits above so that their more specific
-/// errors apply first.
+/// Hyper's limit on the request head. It exceeds the limits above so that their errors apply
+/// first, because hyper's responses have no body.
 const HEAD_BUFFER_BYTES_MAX: usize = 64 * 1024;
 /// How long in-flight requests have to complete during shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -177,7 +177,7 @@ async fn connection(
     };
     // Only complete request heads and written bytes count as activity, so a client cannot avoid
     // eviction by sending slowly.
-    let wire = ProblemStream::new(stream, idle_timeout, Arc::clone(&activity));
+    let wire = WriteTimeout::new(stream, idle_timeout, Arc::clone(&activity));
     let service = service_fn(move |mut request: Request<Incoming>| {
         let in_flight = InFlight::new(Arc::clone(&activity));
         request.extensions_mut().insert(Arc::clone(&activity));

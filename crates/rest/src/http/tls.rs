@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use dmq_api::problem::{self, Problem};
 use dmq_api::status::Code;
 use dmq_files::accounts::certificate_name;
 use dmq_runtime::identity::NodeIdentity;
@@ -14,7 +15,6 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
-use super::parse_errors::document;
 use crate::auth::ClientCertificate;
 
 /// Measured from the first byte of the handshake.
@@ -84,6 +84,19 @@ async fn reject(mut socket: TcpStream, code: Code, reason: &'static str) -> io::
     // Ignore errors, since the client may already have disconnected.
     drop(timeout(REJECTION_TIMEOUT, responding).await);
     io::Error::other(reason)
+}
+
+/// Builds a raw HTTP response with a problem document and `Connection: close`.
+fn document(code: Code, detail: &str) -> Vec<u8> {
+    let status = code.row().status;
+    let body = serde_json::to_string(&Problem::new(code, detail)).unwrap_or_default() + "\n";
+    format!(
+        "HTTP/1.1 {status}\r\ncontent-type: {}\r\ncontent-length: {}\r\n\
+         connection: close\r\n\r\n{body}",
+        problem::CONTENT_TYPE,
+        body.len(),
+    )
+    .into_bytes()
 }
 
 fn client_certificate(own: &NodeIdentity, leaf: &CertificateDer<'_>) -> Option<ClientCertificate> {

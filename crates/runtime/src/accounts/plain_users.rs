@@ -72,8 +72,7 @@ fn read(file: &Path) -> Result<Vec<u8>, String> {
 fn parse(file: &Path, content: &[u8]) -> Result<Vec<Credential>, String> {
     let invalid = |reason: String| unusable(file, reason);
     // An editor that is saving the file empties it first, which must not lock the brokers out.
-    let normalized = text::normalize(content).map_err(invalid)?;
-    if normalized.trim_ascii().is_empty() {
+    if text::decode(content).map_err(invalid)?.trim().is_empty() {
         return Err(invalid(format!("the file is empty; expected `{LAYOUT}`")));
     }
     let users: Option<BTreeMap<String, String>> =

@@ -80,7 +80,6 @@ bundle=(openssl pkcs12 -export -in plain.pem -iter 2 -nomac -passout pass:secret
 "${bundle[@]}" -legacy -certpbe PBE-SHA1-RC2-40 -out "$corpus/legacy.p12"
 key=(openssl pkcs8 -topk8 -in plain.pem -outform DER -passout pass:secret)
 "${key[@]}" -scrypt -scrypt_N 4 -scrypt_r 2 -scrypt_p 2 -out "$corpus/scrypt.der"
-"${key[@]}" -scrypt -out "$corpus/scrypt-too-expensive.der"
 "${key[@]}" -iter 2 -v2 aes256 -v2prf hmacWithSHA512 -out "$corpus/sha512.der"
 # A truststore whose certificate has extensions, and a subject with many kinds of attribute.
 rm -f "$corpus/truststore.p12"

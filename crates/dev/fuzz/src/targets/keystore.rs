@@ -21,8 +21,7 @@ pub(super) const TARGET: Target = Target {
 };
 
 const PASSWORD: &str = "secret";
-/// Keeps a run fast, and scrypt's memory small, when a mutation raises a cost. The real budget
-/// allows seconds of work.
+/// Keeps a run fast when a mutation raises a cost. The real budget allows seconds of work.
 const ITERATIONS: u32 = 200;
 const JKS_MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 

@@ -450,7 +450,7 @@ fn read_bytes(bytes: &[u8]) -> Result<Config, ConfigError> {
 }
 
 #[test]
-fn file_may_be_utf16_or_have_latin1_in_comments() {
+fn file_must_be_utf8_or_have_a_byte_order_mark() {
     let expected = read_bytes(THREE.as_bytes()).unwrap().nodes;
     let windows = format!("\u{feff}{}", THREE.replace('\n', "\r\n"));
     assert_eq!(read_bytes(windows.as_bytes()).unwrap().nodes, expected);
@@ -461,17 +461,16 @@ fn file_may_be_utf16_or_have_latin1_in_comments() {
     for bytes in [
         units(u16::to_le_bytes, &marked),
         units(u16::to_be_bytes, &marked),
-        units(u16::to_le_bytes, THREE),
-        units(u16::to_be_bytes, THREE),
     ] {
         assert_eq!(read_bytes(&bytes).unwrap().nodes, expected);
     }
-    let latin1 = [b"# Z\xfcrich\n", THREE.as_bytes()].concat();
-    assert_eq!(read_bytes(&latin1).unwrap().nodes, expected);
-    let text = read_bytes(b"\nstore.user: j\xf6rg")
-        .unwrap_err()
-        .to_string();
-    assert!(text.contains("line 2 is not valid UTF-8"), "{text}");
+    for (bytes, cause) in [
+        (units(u16::to_le_bytes, THREE), "without a byte order mark"),
+        (b"\n# Z\xfcrich".to_vec(), "line 2 is not valid UTF-8"),
+    ] {
+        let error = read_bytes(&bytes).unwrap_err().to_string();
+        assert!(error.contains(cause), "{error}");
+    }
 }
 
 #[test]

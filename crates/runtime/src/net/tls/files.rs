@@ -56,7 +56,8 @@ impl TlsFile {
         let content = file_watcher::read(&self.path, FILE_BYTES_MAX);
         let pem = clean_pem(&content.map_err(|error| self.unusable(error))?);
         if pem.contains(&0) {
-            let reason = "the file is binary, such as DER or PKCS#12; convert it to PEM";
+            let reason = "the file is binary, such as DER or PKCS#12, or UTF-16 without a byte \
+                          order mark; convert it to PEM in UTF-8";
             return Err(self.unusable(reason));
         }
         Ok(pem)

@@ -1,9 +1,7 @@
 //! Reads the formats of Kafka's keystores and truststores: JKS, PKCS#12 and PEM. Errors never quote
 //! a file, because it has a private key.
 
-mod asn1;
 mod jks;
-mod pbe;
 mod pem;
 mod pkcs12;
 
@@ -15,8 +13,9 @@ const WRONG_PASSWORD: &str = "the password is wrong or missing; put it in the pr
                               --password-file or in KEYSTORE_PASSWORD";
 const CONVERT: &str = "convert it with `keytool -importkeystore -deststoretype PKCS12`";
 
-/// A file chooses its iteration counts, and how many it has.
-const FILE_ITERATIONS_MAX: u32 = 10 * pbe::ITERATIONS_MAX;
+/// A file chooses its iteration counts, and how many it has. `p12-keystore` limits each of them to
+/// a tenth of this total.
+const FILE_ITERATIONS_MAX: u32 = 10_000_000;
 
 #[derive(Default)]
 pub struct Keystore {

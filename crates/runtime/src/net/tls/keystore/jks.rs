@@ -1,12 +1,17 @@
 //! Java's own format, as `sun.security.provider.JavaKeyStore` writes it.
+//!
+//! The `jks` crate cannot do this job. It allocates whatever length a damaged file claims, cannot
+//! encode a password outside Latin-1, and needs a password even for the certificates.
 
 use std::iter;
 
 use bytes::Buf;
+use der::Decode as _;
+use der::asn1::AnyRef;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use sha1::{Digest, Sha1};
 
-use super::{Keystore, WRONG_PASSWORD, asn1, pbe};
+use super::{Keystore, WRONG_PASSWORD};
 
 pub(super) const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 const KEY_ENTRY: u32 = 1;
@@ -16,7 +21,7 @@ const CHECKSUM_SALT: &[u8] = b"Mighty Aphrodite";
 /// Returns `None` for a damaged file. Certificates are not encrypted, so they need no password, as
 /// in Java.
 pub(super) fn parse(file: &[u8], passwords: &[String]) -> Option<Keystore> {
-    let passwords: Vec<_> = passwords.iter().map(|it| pbe::utf16(it)).collect();
+    let passwords: Vec<_> = passwords.iter().map(|password| utf16(password)).collect();
     let (body, checksum) = file.split_last_chunk()?;
     let is_intact = passwords
         .iter()
@@ -66,7 +71,7 @@ fn certificate(input: &mut &[u8], version: u32) -> Option<CertificateDer<'static
 
 /// JKS uses no standard cipher: it masks a key with a chain of hashes of the password.
 fn recover_key(protected: &[u8], password: &[u8]) -> Option<PrivateKeyDer<'static>> {
-    let [_algorithm, data] = asn1::sequence(protected).ok()?[..] else {
+    let [_algorithm, data] = Vec::<AnyRef<'_>>::from_der(protected).ok()?[..] else {
         return None;
     };
     let (salt, rest) = data.value().split_first_chunk()?;
@@ -75,6 +80,10 @@ fn recover_key(protected: &[u8], password: &[u8]) -> Option<PrivateKeyDer<'stati
     let mask = hashes.skip(1).flatten();
     let key: Vec<u8> = iter::zip(masked, mask).map(|(a, b)| a ^ b).collect();
     (sha1(&[password, &key]) == *checksum).then(|| PrivateKeyDer::Pkcs8(key.into()))
+}
+
+fn utf16(text: &str) -> Vec<u8> {
+    text.encode_utf16().flat_map(u16::to_be_bytes).collect()
 }
 
 fn sha1(parts: &[&[u8]]) -> [u8; 20] {

@@ -3,8 +3,8 @@
 use dmq_files::pem::clean_pem;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::asn1::ReadError;
-use super::{Keystore, WRONG_PASSWORD, pbe};
+use super::Keystore;
+use super::pkcs12::decrypt_key;
 
 const NO_KEY: &str = "no private key found (expected -----BEGIN PRIVATE KEY-----)";
 
@@ -40,20 +40,7 @@ fn read_key(
         "PRIVATE KEY" => Some(Ok(PrivateKeyDer::Pkcs8(der.into()))),
         "RSA PRIVATE KEY" => Some(Ok(PrivateKeyDer::Pkcs1(der.into()))),
         "EC PRIVATE KEY" => Some(Ok(PrivateKeyDer::Sec1(der.into()))),
-        "ENCRYPTED PRIVATE KEY" => Some(decrypt(&der, passwords, budget)),
+        "ENCRYPTED PRIVATE KEY" => Some(decrypt_key(&der, passwords, budget)),
         _ => None,
     }
-}
-
-fn decrypt(
-    key: &[u8],
-    passwords: &[String],
-    budget: u32,
-) -> Result<PrivateKeyDer<'static>, String> {
-    const FIX: &str = "decrypt the key with `openssl pkey`";
-    let passwords = passwords.iter().map(String::as_str);
-    pbe::try_passwords(passwords, budget, |it| it.decrypt_key(key)).map_err(|error| match error {
-        ReadError::WrongPassword => format!("{WRONG_PASSWORD}. If it is right, {FIX}"),
-        _ => format!("the encrypted key cannot be read ({error}); {FIX}"),
-    })
 }

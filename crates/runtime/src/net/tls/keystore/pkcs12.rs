@@ -1,202 +1,136 @@
-//! PKCS#12 (RFC 7292): a list of safes, which may be encrypted, with bags of keys and certificates.
+//! PKCS#12 files and encrypted PKCS#8 keys, which `p12-keystore` decrypts.
 
-use std::collections::{HashMap, HashSet};
-use std::iter;
-
-use der::asn1::{AnyRef, BmpString, ObjectIdentifier};
+use der::asn1::{AnyRef, ObjectIdentifier};
+use der::{Encode as _, Tag, TagNumber};
+use p12_keystore::error::Error;
+use p12_keystore::{
+    Certificate, KeyStore, KeyStoreEntry, Pkcs12Archive, Pkcs12ImportPolicy, Pkcs12Limits,
+    PrivateKey,
+};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::asn1::{ReadError, Result, fields, items, octets, sequence, typed};
-use super::pbe::{self, Password};
 use super::{CONVERT, Keystore, WRONG_PASSWORD};
 
-const DATA: &str = "1.2.840.113549.1.7.1";
-const ENCRYPTED_DATA: &str = "1.2.840.113549.1.7.6";
-const KEY_BAG: &str = "1.2.840.113549.1.12.10.1.1";
-const SHROUDED_KEY_BAG: &str = "1.2.840.113549.1.12.10.1.2";
-const CERTIFICATE_BAG: &str = "1.2.840.113549.1.12.10.1.3";
-const X509_CERTIFICATE: &str = "1.2.840.113549.1.9.22.1";
-const FRIENDLY_NAME: &str = "1.2.840.113549.1.9.20";
-const LOCAL_KEY_ID: &str = "1.2.840.113549.1.9.21";
-const JAVA_TRUSTED_USAGE: &str = "2.16.840.1.113894.746875.1.1";
-const ANY_USAGE: &str = "2.5.29.37.0";
+const DATA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.7.1");
+const ENCRYPTED_KEY_BAG: ObjectIdentifier =
+    ObjectIdentifier::new_unwrap("1.2.840.113549.1.12.10.1.2");
 
 /// Keys can share certificates, so their chains can be far larger than the file.
-const CHAINS_BYTES_MAX: usize = 16 << 20;
+const CHAINS_BYTES_MAX: usize = 64 << 20;
 
 pub(super) fn parse(file: &[u8], passwords: &[String], budget: u32) -> Result<Keystore, String> {
+    let limits = limits(budget);
     let passwords = passwords.iter().map(String::as_str).chain([""]);
-    let bags = pbe::try_passwords(passwords, budget, |password| open(file, password));
-    bags.and_then(Bags::into_store)
-        .map_err(|error| match error {
-            ReadError::WrongPassword => WRONG_PASSWORD.to_owned(),
-            _ => format!("it cannot be read as PKCS#12 ({error}); {CONVERT}"),
-        })
-}
+    let (password, archive) =
+        open(file, passwords, &limits).map_err(|error| explain(&error, "the file", CONVERT))?;
 
-fn open(file: &[u8], password: &mut Password<'_>) -> Result<Bags> {
-    match sequence(file)?[..] {
-        [version, ..] if version.decode_as() != Ok(3_u8) => Err(ReadError::Malformed),
-        [_, safes] => Bags::read(content(safes, DATA)?, password),
-        [_, safes, mac] => {
-            let safes = content(safes, DATA)?;
-            password.verify_mac(mac, safes)?;
-            Bags::read(safes, password).map_err(|error| match error {
-                ReadError::WrongPassword => ReadError::SecondPassword,
-                _ => error,
-            })
-        }
-        _ => Err(ReadError::Malformed),
+    // `KeyStore` builds the chains without a limit, so their size is checked first.
+    let linkable = archive.certs.iter().filter(|bag| !bag.trusted);
+    let chain_bytes: usize = linkable.map(|bag| bag.cert.as_der().len()).sum();
+    if archive.keys.len().saturating_mul(chain_bytes) > CHAINS_BYTES_MAX {
+        return Err("it has too many keys; export the one that Kafka uses".to_owned());
     }
-}
+    let policy = Pkcs12ImportPolicy::Strict;
+    let linked = KeyStore::from_pkcs12_with_limits(file, password, policy, &limits);
+    let linked = linked.map_err(|error| explain(&error, "the file", CONVERT))?;
 
-/// Returns the bytes in a `ContentInfo` or a `CertBag` of the expected type.
-fn content<'a>(value: AnyRef<'a>, expected: &str) -> Result<&'a [u8]> {
-    let (oid, tagged) = typed(value)?;
-    if oid != expected {
-        return Err(ReadError::Unsupported(oid));
-    }
-    let [content] = fields(tagged)?;
-    octets(content)
-}
-
-fn open_safe(safe: AnyRef<'_>, password: &mut Password<'_>) -> Result<Vec<u8>> {
-    let (oid, tagged) = typed(safe)?;
-    if oid != ENCRYPTED_DATA {
-        return Ok(content(safe, DATA)?.to_vec());
-    }
-    let [encrypted] = fields(tagged)?;
-    let [_version, info] = fields(encrypted)?;
-    let [_type, algorithm, data] = fields(info)?;
-    password.decrypt(algorithm, data.value())
-}
-
-struct Bags {
-    keys: Vec<(PrivateKeyDer<'static>, Attributes)>,
-    certificates: Vec<(Certificate, Attributes)>,
-}
-
-impl Bags {
-    fn read(safes: &[u8], password: &mut Password<'_>) -> Result<Self> {
-        let (mut keys, mut certificates) = (Vec::new(), Vec::new());
-        for safe in sequence(safes)? {
-            for bag in sequence(&open_safe(safe, password)?)? {
-                let ((oid, tagged), attributes) = (typed(bag)?, Attributes::read(bag)?);
-                let der = tagged.value();
-                match oid.as_str() {
-                    KEY_BAG => keys.push((PrivateKeyDer::Pkcs8(der.to_vec().into()), attributes)),
-                    SHROUDED_KEY_BAG => keys.push((password.decrypt_key(der)?, attributes)),
-                    CERTIFICATE_BAG => certificates.push((Certificate::read(tagged)?, attributes)),
-                    // Kafka uses neither secret keys nor CRLs.
-                    _ => {}
-                }
+    let mut store = Keystore::default();
+    for (alias, entry) in linked.entries() {
+        match entry {
+            KeyStoreEntry::PrivateKeyChain(entry) => {
+                let chain = entry.certs().iter().map(certificate_der).collect();
+                store.add(alias, chain, Ok(key_der(entry.key())));
             }
+            KeyStoreEntry::Certificate(trusted) => store.trusted.push(certificate_der(trusted)),
+            KeyStoreEntry::Secret(_) => {}
         }
-        Ok(Self { keys, certificates })
     }
-
-    /// The file has no chains: an ID links a key to its certificate, and names link the rest.
-    fn into_store(self) -> Result<Keystore> {
-        let (mut leaves, mut issuers, mut trusted) = (HashMap::new(), HashMap::new(), Vec::new());
-        for (certificate, attributes) in &self.certificates {
-            if let Some(id) = &attributes.key_id {
-                leaves.entry(id).or_insert(certificate);
-            } else if attributes.is_trusted {
-                trusted.push((
-                    attributes.alias(certificate),
-                    vec![certificate.der.clone()],
-                    None,
-                ));
-            }
-            if !attributes.is_trusted {
-                issuers.entry(&certificate.subject).or_insert(certificate);
-            }
-        }
-        let (mut entries, mut bytes) = (Vec::new(), 0);
-        for (key, attributes) in self.keys {
-            let leaf = attributes.key_id.as_ref().and_then(|id| leaves.get(id));
-            let Some(&leaf) = leaf else { continue };
-            let mut seen = HashSet::new();
-            let chain: Vec<_> = iter::successors(Some(leaf), |it| issuers.get(&it.issuer).copied())
-                .take_while(|it| seen.insert(&it.subject))
-                .map(|it| it.der.clone())
-                .collect();
-            bytes += chain.iter().map(|it| it.len()).sum::<usize>();
-            if bytes > CHAINS_BYTES_MAX {
-                return Err(ReadError::TooExpensive);
-            }
-            entries.push((attributes.alias(leaf), chain, Some(key)));
-        }
-        entries.extend(trusted);
-        entries.sort_by(|a, b| a.0.cmp(&b.0));
-
-        let (mut store, mut uses) = (Keystore::default(), HashMap::new());
-        for (alias, chain, key) in entries {
-            let nth = uses.entry(alias.clone()).or_insert(0);
-            *nth += 1;
-            match key {
-                Some(key) if *nth == 1 => store.add(&alias, chain, Ok(key)),
-                // `--alias` must be able to choose any key.
-                Some(key) => store.add(&format!("{alias}#{nth}"), chain, Ok(key)),
-                None => store.trusted.extend(chain),
-            }
-        }
-        Ok(store)
-    }
+    Ok(store)
 }
 
-struct Certificate {
-    der: CertificateDer<'static>,
-    subject: String,
-    issuer: String,
+/// Decrypts a PKCS#8 `EncryptedPrivateKeyInfo` as the only entry of a PKCS#12 file. The `pkcs8`
+/// crate has no limits, and lacks PBE-SHA1-3DES, with which Kafka's PEM keys are often encrypted.
+pub(super) fn decrypt_key(
+    key: &[u8],
+    passwords: &[String],
+    budget: u32,
+) -> Result<PrivateKeyDer<'static>, String> {
+    let decrypt = || {
+        let passwords = passwords.iter().map(String::as_str).chain([""]);
+        let (_, archive) = open(&file_with(key)?, passwords, &limits(budget))?;
+        let bag = archive.keys.first().ok_or(Error::InvalidPrivateKey)?;
+        Ok(key_der(&bag.key))
+    };
+    let fix = "decrypt the key with `openssl pkey`";
+    decrypt().map_err(|error| explain(&error, "the encrypted key", fix))
 }
 
-impl Certificate {
-    fn read(tagged: AnyRef<'_>) -> Result<Self> {
-        let [bag] = fields(tagged)?;
-        let der = content(bag, X509_CERTIFICATE)?;
-        let parsed = x509_parser::parse_x509_certificate(der);
-        let (_, parsed) = parsed.map_err(|_| ReadError::Malformed)?;
-        Ok(Self {
-            der: der.to_vec().into(),
-            subject: parsed.subject().to_string(),
-            issuer: parsed.issuer().to_string(),
-        })
-    }
+/// Encodes a file with one bag and no MAC (RFC 7292, section 4).
+fn file_with(encrypted_key: &[u8]) -> der::Result<Vec<u8>> {
+    let encode = |tag, content: &[u8]| AnyRef::new(tag, content)?.to_der();
+    let explicit = Tag::ContextSpecific {
+        constructed: true,
+        number: TagNumber(0),
+    };
+    let typed = |oid: ObjectIdentifier, value: &[u8]| {
+        let fields = [oid.to_der()?, encode(explicit, value)?];
+        encode(Tag::Sequence, &fields.concat())
+    };
+    let list_of = |item: &[u8]| {
+        let list = encode(Tag::Sequence, item)?;
+        typed(DATA, &encode(Tag::OctetString, &list)?)
+    };
+    let safe = list_of(&typed(ENCRYPTED_KEY_BAG, encrypted_key)?)?;
+    let version = 3_u8.to_der()?;
+    encode(Tag::Sequence, &[version, list_of(&safe)?].concat())
 }
 
-#[derive(Default)]
-struct Attributes {
-    name: Option<String>,
-    key_id: Option<Vec<u8>>,
-    /// Java trusts a certificate without a key only if it has this mark.
-    is_trusted: bool,
+/// Kafka cannot read a key that uses scrypt, and `pkcs5` panics if its cost is 0.
+fn limits(budget: u32) -> Pkcs12Limits {
+    let limits = Pkcs12Limits::default().allow_scrypt(false);
+    limits.max_kdf_cost(budget.into())
 }
 
-impl Attributes {
-    fn read(bag: AnyRef<'_>) -> Result<Self> {
-        let mut found = Self::default();
-        let [_type, _value, attributes] = items(bag)?[..] else {
-            return Ok(found);
-        };
-        for attribute in items(attributes)? {
-            let (oid, values) = typed(attribute)?;
-            match (oid.as_str(), items(values)?.first()) {
-                (FRIENDLY_NAME, Some(name)) => {
-                    found.name = name.decode_as().ok().as_ref().map(BmpString::to_string);
-                }
-                (LOCAL_KEY_ID, Some(id)) => found.key_id = Some(id.value().to_vec()),
-                (JAVA_TRUSTED_USAGE, Some(usage)) => {
-                    let usage = usage.decode_as::<ObjectIdentifier>();
-                    found.is_trusted = usage.is_ok_and(|it| it.to_string() == ANY_USAGE);
-                }
-                _ => {}
-            }
+/// Returns the first password that opens the file. Otherwise it prefers an error that is not about
+/// the password.
+fn open<'a>(
+    file: &[u8],
+    passwords: impl Iterator<Item = &'a str>,
+    limits: &Pkcs12Limits,
+) -> Result<(&'a str, Pkcs12Archive), Error> {
+    let mut reason = Error::UnpadError;
+    for password in passwords {
+        match Pkcs12Archive::from_pkcs12_with_limits(file, password, limits) {
+            Ok(archive) => return Ok((password, archive)),
+            Err(error) if is_about_password(&error) => {}
+            Err(error) => reason = error,
         }
-        Ok(found)
     }
+    Err(reason)
+}
 
-    fn alias(&self, certificate: &Certificate) -> String {
-        self.name.as_ref().unwrap_or(&certificate.subject).clone()
-    }
+/// One wrong password in 256 yields valid padding, and then an invalid key.
+fn is_about_password(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::MacError(_) | Error::UnpadError | Error::Pkcs5Error(_) | Error::InvalidPrivateKey
+    )
+}
+
+/// The crate's own messages may quote the file.
+fn explain(error: &Error, subject: &str, fix: &str) -> String {
+    let cause = match error {
+        _ if is_about_password(error) => return format!("{WRONG_PASSWORD}. If it is right, {fix}"),
+        Error::InvalidParameters => "has too many iterations, uses scrypt, or is damaged",
+        _ => "is damaged, or uses an unsupported algorithm or encoding",
+    };
+    format!("{subject} {cause}; {fix}")
+}
+
+fn certificate_der(certificate: &Certificate) -> CertificateDer<'static> {
+    certificate.as_der().to_vec().into()
+}
+
+fn key_der(key: &PrivateKey) -> PrivateKeyDer<'static> {
+    PrivateKeyDer::Pkcs8(key.as_der().to_vec().into())
 }

@@ -4,9 +4,6 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use der::asn1::{AnyRef, ObjectIdentifier};
-use der::{Encode as _, Tag};
-
 use super::*;
 
 fn fixture(name: &str) -> Vec<u8> {
@@ -48,7 +45,6 @@ fn every_format_gives_the_same_key_and_chain() {
         ("aes-sha1.pem", "secret", "pem"),
         ("aes128-gcm.pem", "secret", "pem"),
         ("aes256-gcm.pem", "secret", "pem"),
-        ("scrypt.pem", "secret", "pem"),
     ] {
         let store = parse(&fixture(name), &["wrong", password]).expect(name);
         assert_eq!(store.entries.len(), 1, "{name}");
@@ -91,6 +87,7 @@ fn errors_name_the_cause_and_the_fix() {
         ("aes256-gcm.pem", "password is wrong", "--password-file"),
         ("md5.p12", "unsupported", "keytool -importkeystore"),
         ("slow.pem", "too many iterations", "openssl pkey"),
+        ("scrypt.pem", "scrypt", "openssl pkey"),
     ] {
         let error = key_in(&fixture(name), &["wrong"]).unwrap_err();
         assert!(error.contains(cause) && error.contains(fix), "{error}");
@@ -153,24 +150,33 @@ fn pem_file_decrypts_only_its_last_key() {
     assert_eq!(key, Ok(original().key));
 }
 
-/// scrypt hashes its salt again for every 32 bytes of its initial state.
 #[test]
-fn scrypt_salt_counts_against_the_budget() {
-    let encode = |tag, value: &[u8]| AnyRef::new(tag, value).unwrap().to_der().unwrap();
-    let sequence = |items: &[Vec<u8>]| encode(Tag::Sequence, &items.concat());
-    let oid = |text| ObjectIdentifier::new_unwrap(text).to_der().unwrap();
-    let zeros = |length| encode(Tag::OctetString, &vec![0; length]);
-    let error = |salt_bytes| {
-        let [n, r, p] = [2_u8, 1, 100].map(|it| it.to_der().unwrap());
-        let cost = sequence(&[zeros(salt_bytes), n, r, p]);
-        let kdf = sequence(&[oid(pbe::SCRYPT), cost]);
-        let cipher = sequence(&[oid(pbe::AES_128_CBC), zeros(16)]);
-        let algorithm = sequence(&[oid(pbe::PBES2), sequence(&[kdf, cipher])]);
-        let key = encrypted_key(&sequence(&[algorithm, zeros(16)]));
-        let file = [fixture("plain.pem"), key].concat();
-        let mut store = Keystore::parse_within(&file, &["secret".to_owned()], 1_000).unwrap();
-        store.entries.remove(0).key.unwrap_err()
-    };
-    assert!(error(16).contains("password is wrong"));
-    assert!(error(4_096).contains("too many iterations"));
+fn all_key_derivations_of_a_file_share_the_budget() {
+    let (file, passwords) = (fixture("keytool.p12"), ["secret".to_owned()]);
+    // Its MAC, its key and its certificates take 2 iterations each.
+    assert!(Keystore::parse_within(&file, &passwords, 6).is_ok());
+    let error = Keystore::parse_within(&file, &passwords, 5).err().unwrap();
+    assert!(error.contains("too many iterations"), "{error}");
+}
+
+#[test]
+fn keys_whose_chains_could_exhaust_memory_are_rejected() {
+    use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
+
+    let mut params = rcgen::CertificateParams::default();
+    let padding = rcgen::CustomExtension::from_oid_content(&[1, 2, 3], vec![0; 300_000]);
+    params.custom_extensions.push(padding);
+    let pair = rcgen::KeyPair::generate().unwrap();
+    let shared = Certificate::from_der(params.self_signed(&pair).unwrap().der()).unwrap();
+    let mut store = KeyStore::new();
+    for number in 0..250 {
+        let key = PrivateKey::from_der(&pair.serialize_der()).unwrap();
+        let chain = (number == 0).then(|| shared.clone());
+        let entry = KeyStoreEntry::PrivateKeyChain(PrivateKeyChain::new("id", key, chain));
+        store.add_entry(&number.to_string(), entry);
+    }
+    let writer = store.writer("secret").encryption_iterations(1);
+    let file = writer.mac_iterations(1).write().unwrap();
+    let error = parse(&file, &["secret"]).err().unwrap();
+    assert!(error.contains("too many keys"), "{error}");
 }

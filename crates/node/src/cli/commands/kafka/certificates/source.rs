@@ -35,14 +35,13 @@ pub(super) fn read(file: &Path) -> Result<Vec<u8>, String> {
 }
 
 fn parse(file: &[u8]) -> Result<BTreeMap<String, String>, String> {
-    Properties::parse(&text::normalize(file)?).map(Properties::into_values)
+    Properties::parse(&text::properties_bytes(file)?).map(Properties::into_values)
 }
 
 impl Source {
     pub(super) fn open(file: &Path, passwords: &[String]) -> Result<Self, String> {
         let bytes = read(file)?;
-        let text = text::normalize(&bytes).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
+        let text = text::decode_lossy(&bytes);
         // Properties can have PEM sections too.
         let is_pem = text.contains("-----BEGIN") && !text.contains("ssl.keystore.");
         let content = if keystore::is_binary(&bytes) || is_pem || text.is_empty() {

@@ -21,7 +21,7 @@ const CONFIG_MODE: u32 = 0o644;
 
 pub(super) fn read(path: &Path) -> Result<Properties, Failure> {
     let bytes = file_watcher::read(path, TEXT_BYTES_MAX).map_err(|error| error.to_string());
-    let file = bytes.and_then(|bytes| Properties::parse(&text::normalize(&bytes)?));
+    let file = bytes.and_then(|bytes| Properties::parse(&text::properties_bytes(&bytes)?));
     file.map_err(|reason| {
         let message = format!("--properties={}: {reason}", path.display());
         Failure::new(Exit::Usage, message)
