@@ -27,7 +27,7 @@ async fn registration_of_a_down_member_survives_a_full_restart() -> anyhow::Resu
     quorum.node(3)?.wait_until_ready().await?;
     let level = dmq_metadata::FeatureLevel::MAX.0;
     let directory = &quorum.member(3).await?["directoryId"];
-    let third = json!({"id": 3, "directoryId": directory, "url": address, "supportedMin": 1, "supportedMax": level, "registered": true});
+    let third = json!({"id": 3, "directoryId": directory, "url": address, "supportedMin": 10, "supportedMax": level, "registered": true});
     wait_until("the new address is registered", async || {
         let shown = shown(&mut quorum, 1, 3).await?;
         Ok(shown.filter(|shown| *shown == third).map(drop))
