@@ -774,7 +774,7 @@ spec:
                 description: If true, the REST API needs no token unless `auth` is set, and is served in plaintext unless `tls.clients` is set. Any client can then read and write, except on the admin endpoints. Every other setting that opens a port requires this too.
                 type: boolean
               kafka:
-                description: Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the defaults. The brokers' settings are published in the ConfigMap and the Secret `<name>-kafka`. Requires feature level 6. Adding this field triggers a rolling restart, and it cannot be removed.
+                description: Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the defaults. The brokers' settings are published in the ConfigMap and the Secret `<name>-kafka`. Adding this field triggers a rolling restart, and it cannot be removed.
                 properties:
                   allowEveryoneIfNoAclFound:
                     default: false
@@ -1733,7 +1733,7 @@ spec:
                     minLength: 1
                     type: string
                   resources:
-                    description: "Resource requests and limits for the node container, such as `{requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}`. Write fractional CPUs as 500m or as a quoted string (\"0.5\"). Without a request or limit, the request defaults to 100m for CPU and 256Mi for memory, unless the quorum was created before 0.5.0."
+                    description: "Resource requests and limits for the node container, such as `{requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}`. Write fractional CPUs as 500m or as a quoted string (\"0.5\"). Without a request or limit, the request defaults to 100m for CPU and 256Mi for memory, unless the quorum was created without them."
                     properties:
                       limits:
                         additionalProperties:
@@ -2193,7 +2193,7 @@ spec:
                             minLength: 1
                             type: string
                           resources:
-                            description: "Resource requests and limits for the sidecar, such as `{requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}`. Write fractional CPUs as 500m or as a quoted string (\"0.5\"). Without a request or limit, the request defaults to 25m for CPU and 128Mi for memory, unless the quorum was created before 0.5.0."
+                            description: "Resource requests and limits for the sidecar, such as `{requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}`. Write fractional CPUs as 500m or as a quoted string (\"0.5\"). Without a request or limit, the request defaults to 25m for CPU and 128Mi for memory, unless the quorum was created without them."
                             properties:
                               limits:
                                 additionalProperties:
@@ -2563,7 +2563,7 @@ spec:
               reason: FieldValueForbidden
               rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)
             - fieldPath: .version
-              messageExpression: "\"version is '\" + self.version + \"', but must be major.minor.patch without a leading v, such as 0.1.0\""
+              messageExpression: "\"version is '\" + self.version + \"', but must be major.minor.patch without a leading v, such as 0.7.0\""
               rule: "!has(self.version) || self.version.matches('^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)(-[0-9A-Za-z-]+([.][0-9A-Za-z-]+)*)?$')"
             - fieldPath: .clusterDomain
               messageExpression: "\"clusterDomain is '\" + self.clusterDomain + \"', but must be a DNS domain without a leading or trailing dot, such as cluster.local\""

@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn users_and_roles_can_be_commented_out() {
-        assert!(parse_users(b"users:\n# - J\xf6rg").unwrap().is_empty());
+        assert!(parse_users(b"users:\n# - Ann").unwrap().is_empty());
         let users = parse_users(b"users:\n- username: a\n  password: b\n  roles:\n  # - admin");
         assert!(users.unwrap()[0].roles.is_empty());
         let latin1 = parse_users(b"users:\n- {username: a, password: \xe4, roles: []}");

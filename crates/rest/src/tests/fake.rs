@@ -214,7 +214,7 @@ fn commit(
         seed: 0,
         is_admin: request.is_some_and(|request| request.is_admin),
         state_budget: None,
-        evidence: Vec::new(),
+        evidence: request.map_or_default(|request| request.evidence.clone()),
         command,
     };
     dmq_metadata::apply(image, index, &envelope).unwrap()

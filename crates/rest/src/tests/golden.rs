@@ -355,7 +355,7 @@ async fn controller_endpoint_reports_the_state_known_to_this_node() {
         json!({
             "isLeader": true, "leaderId": 1, "leaderUrl": "http://localhost:8080", "term": 7,
             "state": "LEADER", "nodeId": 1, "clusterId": "dmq", "incarnation": "1",
-            "commitIndex": 42, "appliedIndex": 42, "projectedIndex": 40, "featureLevel": 1,
+            "commitIndex": 42, "appliedIndex": 42, "projectedIndex": 40, "featureLevel": 11,
             "version": env!("CARGO_PKG_VERSION"), "alarms": [], "controllerId": 1,
             "controllerUrl": "http://localhost:8080", "controllerTerm": 7, "timestamp": null,
         })
@@ -655,7 +655,7 @@ async fn transfer_snapshot_feature_and_hash_endpoints_return_the_expected_json()
         server.get("/quorum/snapshots").await.json(),
         json!({"snapshots": [golden]})
     );
-    let features = json!({"featureLevel": 11, "supportedMin": 1, "supportedMax": 11, "flags": []});
+    let features = json!({"featureLevel": 11, "supportedMin": 10, "supportedMax": 11, "flags": []});
     assert_eq!(server.get("/features").await.json(), features);
     let hash = server.get("/state-hash").await.json();
     assert_eq!((&hash["index"], &hash["nodeId"]), (&json!(1), &json!(1)));

@@ -199,11 +199,6 @@ async fn invalid_request_leaves_no_job() {
             .status,
         400
     );
-    // A cordon needs level 6.
-    server
-        .json("POST", JOBS, &request)
-        .await
-        .assert_problem(422, "UNSUPPORTED_VERSION");
     for (body, status) in [
         ("{}", 422),
         (r#"{"state":"PAUSED","throttle":1}"#, 422),

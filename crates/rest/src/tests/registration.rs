@@ -40,10 +40,10 @@ fn register(server: &TestServer) -> Vec<(u32, bool)> {
 #[tokio::test]
 async fn member_is_registered_again_only_when_its_report_changes() {
     let server = TestServer::new();
-    server.publish(|status| status.rows = vec![row(1, 5), row(2, 5)]);
+    server.publish(|status| status.rows = vec![row(1, 10), row(2, 10)]);
     assert_eq!(register(&server), [(1, true), (2, true)]);
     assert_eq!(register(&server), []);
-    server.publish(|status| status.rows = vec![row(1, 5), row(2, 6), row(3, 5)]);
+    server.publish(|status| status.rows = vec![row(1, 10), row(2, 11), row(3, 10)]);
     server.publish(|status| (status.peers[1].silent_ticks, status.peers[1].matched.0) = (0, 42));
     let shown = server.get("/quorum").await.json();
     let are_registered = [0, 1, 2].map(|row| shown["nodes"][row]["registered"].as_bool());
@@ -51,7 +51,7 @@ async fn member_is_registered_again_only_when_its_report_changes() {
     assert_eq!(register(&server), [(2, true), (3, true)]);
 
     // This report from node 2 is stale: it is from an earlier term, before the registration.
-    server.publish(|status| (status.rows[1], status.peers[0].matched.0) = (row(2, 5), 0));
+    server.publish(|status| (status.rows[1], status.peers[0].matched.0) = (row(2, 10), 0));
     assert_eq!(register(&server), []);
 
     // A restarted controller has no reports from other members yet.
@@ -59,7 +59,7 @@ async fn member_is_registered_again_only_when_its_report_changes() {
     assert_eq!(register(&server), []);
     assert_eq!(
         server.get("/quorum").await.json()["nodes"][1],
-        json!({"id": 2, "directoryId": member(2).directory.0, "url": "http://localhost:8081", "supportedMin": 1, "supportedMax": 6, "registered": true})
+        json!({"id": 2, "directoryId": member(2).directory.0, "url": "http://localhost:8081", "supportedMin": 10, "supportedMax": 11, "registered": true})
     );
 
     // Node 3 has left, and node 2 has a new disk.

@@ -266,7 +266,10 @@ fn seeds_of_calls(messages: Vec<proto::Message>) -> [Vec<u8>; 4] {
             number: 1,
             nonce: 0,
         }),
-        Some(proto::FeatureRange { min: 0, max: 1 }),
+        Some(proto::FeatureRange {
+            min: 0,
+            max: FeatureLevel::MAX.0,
+        }),
     );
     let address = proto::PeerAddress {
         cluster_id: "dmq".to_owned(),
