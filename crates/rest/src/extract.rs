@@ -5,6 +5,7 @@ mod decode_error;
 pub(crate) mod json;
 mod read;
 mod shape;
+mod strict;
 
 use std::marker::PhantomData;
 use std::time::Duration;

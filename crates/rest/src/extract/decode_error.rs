@@ -56,6 +56,11 @@ impl DecodeError {
             .into_iter()
             .find_map(|kind| found.strip_prefix(kind))
             .unwrap_or(found);
+        let found = match found {
+            "sequence" => "an array",
+            "map" => "an object",
+            other => other,
+        };
         let expected = expected.map_or_default(|expected| format!(", expected {expected}"));
         let reason = format!("invalid: {}{expected}", shortened(found));
         Self::of(code, field, reason)
@@ -75,7 +80,9 @@ impl DecodeError {
         let value = given.iter().find(|(name, _)| *name == self.field);
         if let (Some((_, value)), Some(rule)) = (value, self.reason.strip_prefix("invalid: ")) {
             let rule = match rule {
-                "invalid digit found in string" => "expected an integer that is not negative",
+                "invalid digit found in string" | "cannot parse integer from empty string" => {
+                    "expected an integer that is not negative"
+                }
                 other => other,
             };
             self.reason = format!("'{}': {rule}", shortened(value).escape_debug());
@@ -103,6 +110,7 @@ fn in_json_terms(expected: &str, field: &str) -> String {
         ("u32", _) => format!("0 to {}", u32::MAX),
         ("u64", _) => format!("0 to {}", u64::MAX),
         ("i16" | "i32" | "i64", _) => return "an integer".to_owned(),
+        ("a sequence", _) => return "an array".to_owned(),
         _ if expected.starts_with("struct ") => return "an object".to_owned(),
         _ => return expected.replace('`', ""),
     };

@@ -1,11 +1,11 @@
 //! Strict parsing of JSON request bodies.
 
-use dmq_api::problem::Problem;
 use dmq_api::status::Code;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::decode_error::DecodeError;
 use super::shape::ShapeLimits;
+use super::strict::Strict;
 use crate::error::ApiError;
 
 /// Some tools prepend this to UTF-8 text.
@@ -27,13 +27,8 @@ pub(super) fn check(body: &[u8], limits: ShapeLimits) -> Result<(), ApiError> {
 /// Parses a body that has passed [`check`].
 pub(super) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
-    // Serde would read `[]` as a request with every default, which may mean "all partitions".
-    if body.trim_ascii_start().starts_with(b"[") {
-        let problem = Problem::new(Code::InvalidType, "body is an array: expected an object");
-        return Err(problem.with_field("body").into());
-    }
     let mut parser = serde_json::Deserializer::from_slice(body);
-    let request = serde_path_to_error::deserialize(&mut parser);
+    let request = serde_path_to_error::deserialize(Strict(&mut parser));
     let request = request.map_err(|error| explain(&error, body))?;
     parser.end().map_err(|error| malformed(&error))?;
     Ok(request)
@@ -44,16 +39,13 @@ fn explain(error: &serde_path_to_error::Error<serde_json::Error>, body: &[u8]) -
     if let Err(syntax) = serde_json::from_slice::<IgnoredAny>(body) {
         return malformed(&syntax);
     }
+    if !error.inner().is_data() {
+        return malformed(error.inner());
+    }
     let text = error.inner().to_string();
-    let message = match text
+    let message = text
         .rsplit_once(" at line ")
-        .map_or(&*text, |(message, _)| message)
-    {
-        // The parser reports a wrong type in place of an enum as a syntax error.
-        "expected value" => "invalid type: wrong type, expected a string",
-        message if error.inner().is_data() => message,
-        _ => return malformed(error.inner()),
-    };
+        .map_or(&*text, |(message, _)| message);
     DecodeError::new(error.path(), message).into()
 }
 
@@ -65,6 +57,7 @@ fn malformed(error: &serde_json::Error) -> ApiError {
 #[cfg(test)]
 mod tests {
     use axum::response::IntoResponse;
+    use dmq_api::problem::Problem;
     use dmq_api::rest::quorum::InitializeRequest;
     use dmq_api::rest::topics::CreateTopicRequest;
     use http_body_util::BodyExt;
