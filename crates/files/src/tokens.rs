@@ -15,7 +15,7 @@ const FILE_BYTES_MAX: usize = 64 * 1024;
 /// A shorter token has less than 96 bits of entropy, even if it is random Base64.
 const SECRET_LENGTH_MIN: usize = 16;
 /// How comments and rules start, in this format and others.
-const MARKUP_STARTS: [&str; 8] = ["#", ";", "//", "/*", "<!--", "```", "---", "==="];
+const MARKUP_STARTS: [&str; 6] = ["#", ";", "//", "```", "---", "==="];
 /// What surrounds a heading such as `[admin]`.
 const BRACKETS: &str = "<>[](){}*=|~";
 
@@ -136,23 +136,28 @@ fn check(token: &str, allows_spaces: bool) -> Result<(), &'static str> {
         Err("has spaces")
     } else if token.contains(char::REPLACEMENT_CHARACTER) {
         Err("has a damaged character")
-    } else if token.split_whitespace().any(starts_markup) || is_heading(token) {
+    } else if starts_markup(token) || opens_block_comment(token) || is_heading(token) {
         Err("looks like a heading or a comment in another syntax")
     } else {
         Ok(())
     }
 }
 
-fn starts_markup(word: &str) -> bool {
+fn opens_block_comment(line: &str) -> bool {
+    let mut words = line.split_whitespace();
+    words.any(|word| word.starts_with("/*") || word.starts_with("<!--"))
+}
+
+fn starts_markup(line: &str) -> bool {
     // One in 4,096 tokens from `openssl rand -base64 32` starts with two slashes. Padding tells it
     // from a comment, because a padded token that was commented out is two characters too long.
-    let is_base64 = word.len() >= SECRET_LENGTH_MIN
-        && word.len().is_multiple_of(4)
-        && word.starts_with("//")
-        && word.ends_with('=')
-        && !word.ends_with("===")
-        && (word.bytes()).all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte));
-    !is_base64 && MARKUP_STARTS.iter().any(|start| word.starts_with(start))
+    let is_base64 = line.len() >= SECRET_LENGTH_MIN
+        && line.len().is_multiple_of(4)
+        && line.starts_with("//")
+        && line.ends_with('=')
+        && !line.ends_with("===")
+        && (line.bytes()).all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte));
+    !is_base64 && MARKUP_STARTS.iter().any(|start| line.starts_with(start))
 }
 
 /// Whether a line is like `admin:`, `[admin]`, `__admin__` or `...`.
@@ -262,7 +267,13 @@ mod tests {
     #[test]
     fn passphrase_is_a_token_only_in_a_file_of_one_line() {
         assert_eq!(parse("\nopen sesame\r\n").unwrap(), ["open sesame"]);
-        for text in ["Admin tokens\n#old", "a1 /* old */", "// open sesame"] {
+        assert_eq!(parse("open --- sesame").unwrap(), ["open --- sesame"]);
+        for text in [
+            "Admin tokens\n#old",
+            "a1 /* old */",
+            "// open sesame",
+            "//4Zk1Qm9xLr0V== old",
+        ] {
             assert!(parse(text).is_err(), "{text}");
         }
     }

@@ -58,7 +58,8 @@ async fn from_store(destination: &Destination, args: &FetchArgs) -> Result<Strin
     let mut secret = mounted.map_err(|error| unreadable(&error.to_string()))?;
     let egress = args.egress.settings();
     if let Some(role) = Role::of(destination) {
-        let token = Token::of(&secret).ok_or_else(|| unreadable("it has no token"))?;
+        let token =
+            Token::parse(&secret).map_err(|why| unreadable(&format!("it has no token: {why}")))?;
         secret = role.assume(token.reveal(), &egress).await?;
     }
     let target = BackupTarget::find(destination, Some(&secret), &egress, &args.location)?;

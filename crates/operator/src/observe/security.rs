@@ -7,6 +7,7 @@ use dmq_api::rest::security::fingerprint;
 use dmq_crd::names::{self, annotation, key};
 use dmq_crd::{Auth, CertificateSource, Certificates, TlsPort};
 use dmq_files::accounts::{self, Account};
+use dmq_files::tokens::TokenFile;
 use futures::future::try_join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -50,12 +51,28 @@ impl Secrets {
 
     /// Builds the accounts file that the spec requests.
     fn requested_file(&self, name: &str, auth: &Auth) -> Result<String, String> {
+        for role in &auth.tokens {
+            self.check_token_file(&names::token(name, *role))?;
+        }
         let users = auth.users_secret_ref.as_ref().map(|users| {
             self.accounts(&users.name)
                 .map_err(|why| format!("spec.auth.usersSecretRef: Secret {}: {why}", users.name))
         });
         let file = self.file_with(users.transpose()?.unwrap_or_default(), name, auth);
         file.map_err(|why| format!("spec.auth: {why}"))
+    }
+
+    /// An invalid file grants nothing, which its owner must learn. A blank one is generated again.
+    fn check_token_file(&self, secret: &str) -> Result<(), String> {
+        let file = self
+            .get(secret)
+            .and_then(|secret| value(secret, key::TOKEN));
+        match file.unwrap_or_default() {
+            file if file.trim_ascii().is_empty() => Ok(()),
+            file => TokenFile::parse(file)
+                .map(drop)
+                .map_err(|why| format!("spec.auth.tokens: Secret {secret}: {why}")),
+        }
     }
 
     fn accounts(&self, secret: &str) -> Result<Vec<Account>, String> {
@@ -318,4 +335,40 @@ pub(super) fn changed_at(object: &impl ResourceExt) -> Option<Timestamp> {
         .get(annotation::CHANGED_AT)?
         .parse()
         .ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_crd::TokenRole;
+    use k8s_openapi::ByteString;
+
+    use super::*;
+
+    #[test]
+    fn invalid_token_secret_is_reported_and_grants_nothing() {
+        let secret = |key: &str, text: &str| Secret {
+            data: Some([(key.to_owned(), ByteString(text.into()))].into()),
+            ..Secret::default()
+        };
+        let auth = Auth {
+            tokens: vec![TokenRole::Writer],
+            ..Auth::default()
+        };
+        let token = names::token("meta", TokenRole::Writer);
+        let mut secrets = Secrets([(token.clone(), secret(key::TOKEN, "s3cret\n# old"))].into());
+        let mounted = secrets.requested_file("meta", &auth).unwrap();
+        assert!(mounted.contains("writer-token"), "{mounted}");
+
+        secrets.0.extend([
+            (token.clone(), secret(key::TOKEN, "s3cret\n// old")),
+            (
+                names::mounted_accounts("meta"),
+                secret(key::ACCOUNTS, &mounted),
+            ),
+        ]);
+        let problem = of_accounts(&secrets, "meta", &auth).problem.unwrap();
+        assert!(problem.contains(&format!("{token}: line 2")), "{problem}");
+        let file = secrets.accounts_file("meta", &auth).unwrap();
+        assert!(!file.contains("writer-token"), "{file}");
+    }
 }
