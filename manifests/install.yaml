@@ -4082,7 +4082,6 @@ spec:
             - --log-format=json
             - --health-port=8081
           env:
-            # An environment variable, because older operator releases would reject an unknown flag.
             - name: DMQ_OPERATOR_IMAGE
               value: "ghcr.io/dmq-io/dmq-operator:0.7.0"
             - name: POD_NAME

@@ -293,8 +293,11 @@ async fn comments_and_revoked_tokens_grant_nothing() -> anyhow::Result<()> {
     shell.out("sed -i 's|^short|// short|' admin.txt")?;
     let denied = shell.exits(1, &format!("DMQ_TOKEN=short {list}"))?;
     has(&denied, &["UNAUTHENTICATED"]);
-    let check = "dmqctl check --ca-file ca.pem --token-file token";
-    wait_for_output(&shell, check, &["line 5 is not a token"]).await?;
+    wait_until("the node names the invalid line", async || {
+        let log = quorum.node(1)?.log();
+        Ok(log.contains("line 5 is not a token").then_some(()))
+    })
+    .await?;
     shell.out("sed -i '$d' admin.txt")?;
 
     shell.out(

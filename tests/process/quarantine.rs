@@ -111,7 +111,7 @@ async fn automatic_quarantine_survives_a_failover_and_ends_when_turned_off() -> 
         .await?
         .success()?;
     cluster
-        .until(events, "Broker 2 was released")
+        .until("/events?kind=BROKER_RELEASED", "released broker 2")
         .await
         .map(drop)
 }

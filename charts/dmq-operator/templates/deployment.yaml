@@ -63,7 +63,6 @@ spec:
             - --cluster-domain={{ . }}
             {{- end }}
           env:
-            # An environment variable, because older operator releases would reject an unknown flag.
             - name: DMQ_OPERATOR_IMAGE
               value: {{ include "dmq-operator.image" . | quote }}
             {{- with (.Values.objectStores).httpsProxy }}

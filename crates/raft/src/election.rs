@@ -163,8 +163,7 @@ impl Raft {
     }
 
     /// Counts a reply only towards the pre-vote it belongs to, because the sender may have heard
-    /// from a leader since. Older versions do not number pre-votes and reply with 0, which always
-    /// counts.
+    /// from a leader since.
     pub(crate) fn on_pre_vote_reply(
         &mut self,
         message: &Message,
@@ -172,7 +171,7 @@ impl Raft {
         granted: bool,
         fx: &mut Effects,
     ) {
-        let current = [0, self.polls].contains(&number);
+        let current = number == self.polls;
         if message.term > self.hard.term {
             // Adopt the higher term. Otherwise no leader could be elected if the member with the
             // most up-to-date log had a lower term than the others.

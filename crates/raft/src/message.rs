@@ -20,7 +20,7 @@ pub enum MessageBody {
     PreVote {
         /// Last entry of the candidate's log.
         last: EntryId,
-        /// Identifies the pre-vote and is echoed in the reply. Older versions send 0.
+        /// Identifies the pre-vote and is echoed in the reply.
         poll: u64,
     },
     /// A rejection carries the sender's term, which the pre-candidate adopts if it is higher
@@ -30,7 +30,7 @@ pub enum MessageBody {
         asked: Term,
         /// Whether the sender would grant its vote.
         granted: bool,
-        /// Echoed from the request. Older versions send 0.
+        /// Echoed from the request.
         poll: u64,
     },
     /// Requests a vote. Sent only after the candidate's own vote is durable.

@@ -94,6 +94,8 @@ impl Upgrade {
 
 /// Returns what decides how brokers, clients and the controller connect.
 fn connections(text: &str) -> Value {
+    // The operator converts these former names.
+    let text = &text.replace("kafka.sizes.", "kafka.brokers.");
     let (set, mut quorum) = (find(text, "StatefulSet"), find(text, "DmqMetadataCluster"));
     quorum["metadata"]["annotations"]["dmq.io/broker-revision"].take();
     let is_setting = |line: &&str| !line.starts_with('#') && !line.starts_with("metadata.log.");

@@ -382,7 +382,6 @@ spec:
             - --omit-user-ids=true
             - --cluster-domain=k8s.example
           env:
-            # An environment variable, because older operator releases would reject an unknown flag.
             - name: DMQ_OPERATOR_IMAGE
               value: "registry.example:5000/dmq/operator@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
             - name: HTTPS_PROXY

@@ -167,24 +167,8 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     quorum.start_all()?;
     let controller = quorum.controller().await?;
     let rest = quorum.rest(controller)?;
-    let before = without(
-        &raised(&release.recorded_responses()?),
-        &[moves::LEADER_LIST],
-    );
-    moves::converted(&rest).await?;
-    let now = release.responses(&rest).await?;
-    if release.has_level_9() {
-        events::check_kept(&before["events"], &now["events"])?;
-    }
-    ensure!(is_subset(&before, &now), "before: {before}\nnow: {now}");
-    if release.serves_kafka() {
-        ServedMetadata::by(release)?.check(&mut quorum).await?;
-    }
-    if release.has_level_7() {
-        moves::check_running(&rest).await?;
-    }
-
-    check_session(&rest, &now[BROKERS][0]).await?;
+    let before = check_recorded_state(release, &mut quorum, &rest).await?;
+    check_session(&rest, &before[BROKERS][0]).await?;
     let level = rest.get("/features").await?.number("supportedMax")?;
     let level = json!({ "featureLevel": level });
     rest.put("/features", &level).await?.success()?;
@@ -224,6 +208,31 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
         moves::finish(&mut quorum).await?;
     }
     Ok(())
+}
+
+/// Checks that the quorum serves what the release has recorded, and returns those responses.
+async fn check_recorded_state(
+    release: Release,
+    quorum: &mut Quorum,
+    rest: &Rest,
+) -> anyhow::Result<Value> {
+    let before = without(
+        &raised(&release.recorded_responses()?),
+        &[moves::LEADER_LIST],
+    );
+    moves::converted(rest).await?;
+    let now = release.responses(rest).await?;
+    if release.has_level_9() {
+        events::check_kept(&before["events"], &now["events"])?;
+    }
+    ensure!(is_subset(&before, &now), "before: {before}\nnow: {now}");
+    if release.serves_kafka() {
+        ServedMetadata::by(release)?.check(quorum).await?;
+    }
+    if release.has_level_7() {
+        moves::check_running(rest).await?;
+    }
+    Ok(before)
 }
 
 /// Checks that a recorded broker can continue its session.

@@ -48,7 +48,7 @@ fn body(world: &mut World, line: &Line<'_>) -> MessageBody {
         "prevote-reply" => MessageBody::PreVoteReply {
             asked: Term(number("asked")),
             granted: true,
-            poll: number("poll"),
+            poll: world.poll,
         },
         "vote" => MessageBody::Vote {
             last: id("last"),

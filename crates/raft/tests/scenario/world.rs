@@ -13,6 +13,8 @@ pub(crate) struct World {
     pub(crate) nodes: BTreeMap<u32, Node>,
     /// In-flight messages, oldest first.
     pub(crate) network: Vec<Message>,
+    /// The number of the latest pre-vote, which an injected reply echoes.
+    pub(crate) poll: u64,
     /// Output of the current block of commands.
     pub(crate) out: String,
     /// Whether to omit writes and messages from the output.
@@ -84,6 +86,9 @@ impl World {
     }
 
     fn dispatch(&mut self, id: u32, message: Message, after: Option<IoSeq>) {
+        if let MessageBody::PreVote { poll, .. } = message.body {
+            self.poll = poll;
+        }
         let shown = show::message(&message);
         if let Some(io) = after {
             self.detail(id, &format!("holds {shown} until {}", show::io(io)));

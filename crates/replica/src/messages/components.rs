@@ -161,13 +161,12 @@ pub struct ReportRow {
     pub features: (FeatureLevel, FeatureLevel),
     /// Whether the projection is healthy and keeping up.
     pub projection_healthy: bool,
-    /// Whether the member is currently unable to write its log. Always false for earlier releases.
+    /// Whether the member is currently unable to write its log.
     pub log_blocked: bool,
-    /// Whether the member's image is far behind, so that it lets others campaign first. Always
-    /// false for earlier releases.
+    /// Whether the member's image is far behind, so that it lets others campaign first.
     pub holds_back: bool,
-    /// The names of the active alarms. Earlier releases report none.
+    /// The names of the active alarms.
     pub alarms: Vec<String>,
-    /// The state budgets that the member knows, including its own. Earlier releases report none.
+    /// The state budgets that the member knows, including its own.
     pub budgets: Vec<(MemberId, u64)>,
 }
