@@ -10,7 +10,7 @@ use crate::status::Code;
 pub const CONTENT_TYPE: &str = "application/problem+json";
 
 /// Maximum length of `detail` in bytes. It limits how much client input is echoed back.
-const DETAIL_LENGTH_MAX: usize = 1_000;
+const DETAIL_LENGTH_MAX: usize = 2_000;
 
 /// The body of every error response (RFC 9457).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

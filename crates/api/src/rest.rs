@@ -16,6 +16,7 @@ pub mod kafka;
 pub mod log_ends;
 pub mod membership;
 pub mod plans;
+pub mod policies;
 pub mod progress;
 pub mod quarantine;
 pub mod query;

@@ -137,6 +137,7 @@ table! {
     IdempotencyKeyReused "IDEMPOTENCY_KEY_REUSED" UNPROCESSABLE_ENTITY Never "Idempotency key was used for a different request";
     TooManyRequests "TOO_MANY_REQUESTS" TOO_MANY_REQUESTS Safe "Too many idempotency keys";
     NoReassignmentInProgress "NO_REASSIGNMENT_IN_PROGRESS" CONFLICT Never "No reassignment is in progress";
+    PolicyViolation "POLICY_VIOLATION" UNPROCESSABLE_ENTITY Never "A topic policy forbids the change";
     ThrottlingQuotaExceeded "THROTTLING_QUOTA_EXCEEDED" TOO_MANY_REQUESTS Safe "User quota exceeded";
     UnknownRequest "UNKNOWN_REQUEST" NOT_FOUND Never "No idempotency record for this key";
 }

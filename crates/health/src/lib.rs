@@ -9,6 +9,7 @@ mod lagging_replicas;
 mod log_directories;
 mod lowerings;
 mod open_ports;
+mod policies;
 pub mod quorum;
 mod sick_brokers;
 mod stale_brokers;
@@ -92,6 +93,7 @@ pub fn assess_brokers(seen: &HealthObservations<'_>) -> BrokerHealth {
         .extend(unfinished::warnings(seen.jobs, now_ms));
     let open = open_ports::of_brokers(image, seen.is_anonymous_super_user);
     health.warnings.extend(open);
+    health.warnings.extend(policies::warning(image));
     health
 }
 

@@ -82,6 +82,7 @@ fn error_of(code: RejectionCode) -> ResponseError {
         Ours::TooManyRequests => Kafka::ThrottlingQuotaExceeded,
         Ours::NoReassignmentInProgress => Kafka::NoReassignmentInProgress,
         Ours::TopicDeletionDisabled => Kafka::TopicDeletionDisabled,
+        Ours::PolicyViolation => Kafka::PolicyViolation,
     }
 }
 

@@ -30,7 +30,7 @@ pub struct Envelope {
     pub evidence: ::prost::alloc::vec::Vec<Evidence>,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 81, 62, 63, 64, 75, 68"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 81, 62, 63, 64, 75, 68, 82"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -138,6 +138,8 @@ pub mod envelope {
         TransferLeaders(super::TransferLeaders),
         #[prost(message, tag = "68")]
         SetBrokerMinIsr(super::SetBrokerMinIsr),
+        #[prost(message, tag = "82")]
+        AlterTopicPolicies(super::AlterTopicPolicies),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -701,6 +703,28 @@ pub struct SetBrokerMinIsr {
     pub epoch: u64,
     #[prost(uint32, tag = "3")]
     pub minimum: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AlterTopicPolicies {
+    #[prost(message, repeated, tag = "1")]
+    pub set: ::prost::alloc::vec::Vec<TopicPolicy>,
+    #[prost(string, repeated, tag = "2")]
+    pub delete: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TopicPolicy {
+    #[prost(string, tag = "1")]
+    pub pattern: ::prost::alloc::string::String,
+    #[prost(uint32, optional, tag = "2")]
+    pub min_replicas: ::core::option::Option<u32>,
+    #[prost(uint32, optional, tag = "3")]
+    pub min_insync_replicas: ::core::option::Option<u32>,
+    #[prost(uint64, optional, tag = "4")]
+    pub min_retention_ms: ::core::option::Option<u64>,
+    #[prost(uint32, optional, tag = "5")]
+    pub max_partitions: ::core::option::Option<u32>,
+    #[prost(bool, optional, tag = "6")]
+    pub protected: ::core::option::Option<bool>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AlterAcls {

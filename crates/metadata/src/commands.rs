@@ -11,6 +11,7 @@ mod alter_configs;
 mod alter_quota;
 mod alter_reassignment;
 mod alter_scram;
+mod alter_topic_policies;
 mod assign_directories;
 mod batch;
 mod body;
@@ -66,6 +67,7 @@ pub use self::alter_configs::{AlterConfigs, ConfigAction, ConfigEdit, ConfigReso
 pub use self::alter_quota::{AlterClientQuotas, QUOTA_ENTITIES_MAX, QuotaEdit, QuotaUpdate};
 pub use self::alter_reassignment::AlterReassignment;
 pub use self::alter_scram::{AlterScramCredentials, SCRAM_CHANGES_MAX};
+pub use self::alter_topic_policies::{AlterTopicPolicies, TOPIC_POLICIES_MAX};
 pub use self::assign_directories::{ASSIGNMENTS_MAX, AssignDirectories, DirectoryAssignment};
 pub use self::batch::Batch;
 pub(crate) use self::body::Body;
@@ -214,6 +216,8 @@ table::commands! { context:
     TRANSFER_LEADERS since 11: TransferLeaders(transfer: TransferLeaders) => Ok(transfer.decide(context));
     /// Stores that a Kafka broker uses a lower `min.insync.replicas` than the cluster, or no longer does.
     SET_BROKER_MIN_ISR since 11: SetBrokerMinIsr(set: SetBrokerMinIsr) => set.decide(context);
+    /// Sets and deletes topic policies.
+    ALTER_TOPIC_POLICIES since 11: AlterTopicPolicies(alter: AlterTopicPolicies) => alter.decide(context);
 }
 
 impl Command {

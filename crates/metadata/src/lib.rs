@@ -37,17 +37,17 @@ pub use commands::proposals::{balance, floor, liveness, min_isr, throttle, undo}
 pub use commands::{
     ACL_CHANGES_MAX, ASSIGNMENTS_MAX, AdoptReplicas, AdoptedPartition, AllocateProducerIds,
     AlterAcls, AlterClientQuotas, AlterConfigs, AlterReassignment, AlterScramCredentials,
-    AssignDirectories, Batch, BrokerSession, Command, Comparison, ConfigAction, ConfigEdit,
-    ConfigResource, ConfirmKafkaRecovery, Confirmation, CordonDirectories, CreatePartitions,
-    CreateTopic, DeleteGroup, DeleteTopic, DemoteBroker, DirectoryAssignment, DropReplicas,
-    EditMoveJob, Election, EnableKafka, FailDirectories, FindOrCreateGroup, IsrMember,
-    OPERATIONS_MAX, Operation, OverrideConfigs, PARTITIONS_PER_COMMAND_MAX, PRODUCER_ID_BLOCK,
-    QUOTA_ENTITIES_MAX, QuarantineCondition, QuotaEdit, QuotaUpdate, RecordEvent, RecordGaps,
-    RegisterBroker, RegisterController, Relation, RemoveExpiredTokens, ReplicaCeiling, ReplicaGap,
-    SCRAM_CHANGES_MAX, SetBrokerMinIsr, SetCeilings, SetCordon, SetFlags, SetKafkaVoters,
-    SetLogComparison, SetQuarantine, SetTokenExpiry, Subject, TopicLayout, Transaction, Transfer,
-    TransferLeaders, UnregisterBroker, UpdateKafkaFeatures, UpdateKafkaHolds, UpdateLeader,
-    UpdatePartition,
+    AlterTopicPolicies, AssignDirectories, Batch, BrokerSession, Command, Comparison, ConfigAction,
+    ConfigEdit, ConfigResource, ConfirmKafkaRecovery, Confirmation, CordonDirectories,
+    CreatePartitions, CreateTopic, DeleteGroup, DeleteTopic, DemoteBroker, DirectoryAssignment,
+    DropReplicas, EditMoveJob, Election, EnableKafka, FailDirectories, FindOrCreateGroup,
+    IsrMember, OPERATIONS_MAX, Operation, OverrideConfigs, PARTITIONS_PER_COMMAND_MAX,
+    PRODUCER_ID_BLOCK, QUOTA_ENTITIES_MAX, QuarantineCondition, QuotaEdit, QuotaUpdate,
+    RecordEvent, RecordGaps, RegisterBroker, RegisterController, Relation, RemoveExpiredTokens,
+    ReplicaCeiling, ReplicaGap, SCRAM_CHANGES_MAX, SetBrokerMinIsr, SetCeilings, SetCordon,
+    SetFlags, SetKafkaVoters, SetLogComparison, SetQuarantine, SetTokenExpiry, Subject,
+    TOPIC_POLICIES_MAX, TopicLayout, Transaction, Transfer, TransferLeaders, UnregisterBroker,
+    UpdateKafkaFeatures, UpdateKafkaHolds, UpdateLeader, UpdatePartition,
 };
 pub use history::audit;
 pub use image::{Brokers, ConfigSource, Counts, DescribedConfig, Image, snapshot};
@@ -75,6 +75,7 @@ pub use rows::names::{
 pub use rows::partition::{
     Eligible, LeaderRecovery, Partition, PartitionKey, Reassignment, ReplicaKey,
 };
+pub use rows::policy::TopicPolicy;
 pub use rows::property::Property;
 pub use rows::rejection::{Rejection, RejectionCause, RejectionCode};
 pub use rows::reply::{
@@ -87,6 +88,7 @@ pub use rows::topic::{Topic, TopicRef};
 pub use rows::wire::DecodeError;
 pub use rows::{encoding, log_dirs};
 pub use rules::eligibility::{leaders_minimum_isr, minimum_isr};
+pub use rules::policies::{Policies, Violation};
 pub use rules::restart::StopImpact;
 pub use rules::{ceilings, kept_leaders, longest_log, quarantine, reassignment};
 

@@ -23,6 +23,7 @@ pub(crate) mod log_ends;
 pub(crate) mod moves;
 pub(crate) mod names;
 pub(crate) mod partition;
+pub(crate) mod policy;
 pub(crate) mod property;
 pub(crate) mod quarantine;
 pub(crate) mod rejection;

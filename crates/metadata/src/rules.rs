@@ -15,6 +15,7 @@ pub mod kept_leaders;
 pub mod longest_log;
 pub(crate) mod moves;
 pub(crate) mod placement;
+pub(crate) mod policies;
 pub mod quarantine;
 pub mod reassignment;
 pub(crate) mod replay;

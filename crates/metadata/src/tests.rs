@@ -23,6 +23,7 @@ mod min_isr;
 pub(crate) mod moves;
 mod names;
 mod partitions;
+mod policies;
 mod properties;
 mod quarantine;
 mod released;

@@ -327,6 +327,7 @@ json_bodies! {
     dmq_api::rest::kafka::AlterAclsRequest,
     dmq_api::rest::kafka::AlterQuotasRequest,
     dmq_api::rest::scram::AlterScramRequest,
+    dmq_api::rest::policies::AlterTopicPoliciesRequest,
     dmq_api::rest::transaction::TransactionRequest,
     dmq_api::rest::features::SetFeaturesRequest
 }

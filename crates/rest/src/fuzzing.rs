@@ -10,6 +10,7 @@ use dmq_api::rest::features::SetFeaturesRequest;
 use dmq_api::rest::kafka::{AlterAclsRequest, AlterQuotasRequest};
 use dmq_api::rest::membership::{ObserverRequest, VotersRequest};
 use dmq_api::rest::plans::PlanSpec;
+use dmq_api::rest::policies::AlterTopicPoliciesRequest;
 use dmq_api::rest::quorum::{InitializeRequest, TransferRequest};
 use dmq_api::rest::topics::{
     CreatePartitionsRequest, CreateTopicRequest, ElectLeaderRequest, UpdatePartitionRequest,
@@ -24,7 +25,7 @@ use crate::extract::json;
 pub type ReadBody = fn(&[u8]) -> Result<Vec<u8>, String>;
 
 /// A parser for every request body type, keyed by type name.
-pub const BODIES: [(&str, ReadBody); 22] = [
+pub const BODIES: [(&str, ReadBody); 23] = [
     ("CreateTopicRequest", read::<CreateTopicRequest>),
     ("UpdatePartitionRequest", read::<UpdatePartitionRequest>),
     ("ElectLeaderRequest", read::<ElectLeaderRequest>),
@@ -49,6 +50,10 @@ pub const BODIES: [(&str, ReadBody); 22] = [
     ("AlterConfigsRequest", read::<AlterConfigsRequest>),
     ("AlterAclsRequest", read::<AlterAclsRequest>),
     ("AlterQuotasRequest", read::<AlterQuotasRequest>),
+    (
+        "AlterTopicPoliciesRequest",
+        read::<AlterTopicPoliciesRequest>,
+    ),
     ("TransactionRequest", read::<TransactionRequest>),
 ];
 

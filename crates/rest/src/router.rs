@@ -25,8 +25,8 @@ use crate::openapi::{Description, describe_errors, describe_event_streams, name_
 use crate::routes::{
     batch, broker_health, broker_probes, brokers, changes, cluster, cluster_health, configs,
     controller, events, features, health, history, jobs, kafka, load, log_ends, membership,
-    partitions, plans, probes, progress, quarantine, quorum, quorum_health, sizes, snapshots,
-    summary, topics, transaction, ui,
+    partitions, plans, policies, probes, progress, quarantine, quorum, quorum_health, sizes,
+    snapshots, summary, topics, transaction, ui,
 };
 use crate::state::{App, Routes};
 use crate::{Surface, java};
@@ -163,6 +163,7 @@ fn metadata_routes() -> Vec<Routes> {
         events::routes(),
         probes::routes(),
         features::routes(),
+        policies::routes(),
         kafka::routes(),
     ]
     .concat()

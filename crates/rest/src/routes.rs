@@ -27,6 +27,7 @@ mod operation;
 pub(crate) mod pagination;
 pub(crate) mod partitions;
 pub(crate) mod plans;
+pub(crate) mod policies;
 pub(crate) mod probes;
 pub(crate) mod progress;
 pub(crate) mod quarantine;

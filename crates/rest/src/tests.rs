@@ -25,6 +25,7 @@ mod members;
 mod openapi;
 mod plan_options;
 mod plans;
+mod policies;
 mod probes;
 mod quarantine;
 mod registration;

@@ -17,6 +17,10 @@ import org.apache.kafka.server.common.MetadataVersion;
 public final class InitialState {
     private static final List<String> OPTIONAL_FEATURES =
         List.of("group.version", "transaction.version", "share.version", "streams.version");
+    /** Kafka's tests delete and alter these, which the quorum rejects by default. */
+    private static final List<String> INTERNAL_TOPICS =
+        List.of("__consumer_offsets", "__transaction_state", "__share_group_state",
+            "__remote_log_metadata");
     private static final Pattern SCRAM_USER =
         Pattern.compile("(.+)=\\[name=(.+),password=(.+)\\]");
     private static final int SCRAM_ITERATIONS = 4096;
@@ -49,6 +53,10 @@ public final class InitialState {
     static void apply(Node leader, Settings settings, BootstrapMetadata bootstrap)
             throws Exception {
         leader.request("PATCH", "/configs/brokers/default", Map.of("set", settings.forCluster()));
+        var unprotected = INTERNAL_TOPICS.stream()
+            .map(topic -> Map.of("pattern", topic, "protected", false))
+            .toList();
+        leader.request("PATCH", "/topic-policies", Map.of("set", unprotected));
         var properties = new HashMap<>(settings.forClient());
         properties.put("bootstrap.controllers", "localhost:" + leader.kafkaPort);
         properties.put("client.id", "harness");

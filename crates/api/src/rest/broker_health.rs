@@ -9,6 +9,9 @@ use super::quarantine::BrokerQuarantine;
 pub const NAMED_PARTITIONS_MAX: usize = 100;
 /// The most brokers that a problem names.
 const NAMED_BROKERS_MAX: usize = 10;
+/// A Kafka broker registers only when it starts.
+const UNREGISTERED_ADVICE: &str = "for each such broker, restart it if it is still running, or \
+                                   move its replicas with `brokers drain`";
 
 /// Response to `GET /broker-health`. A broker without replicas causes no problem.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -122,6 +125,8 @@ pub enum FindingKind {
     CrashDetection,
     /// Nodes or Kafka brokers that other machines can use without credentials.
     OpenPorts,
+    /// Topics that break a topic policy.
+    TopicPolicies,
     /// Anything else, including kinds that this client does not know.
     #[default]
     #[serde(other)]
@@ -190,17 +195,21 @@ impl BrokerHealth {
     /// Derives `problems` from the other fields.
     #[must_use]
     pub fn with_problems(mut self) -> Self {
-        let causes = [
-            (&self.fenced_brokers, "fenced"),
-            (
-                &self.unregistered_brokers,
-                "assigned replicas but not registered",
-            ),
-        ];
-        let causes = causes.into_iter().filter(|(ids, _)| !ids.is_empty());
-        let causes = causes.map(|(ids, state)| {
-            FindingKind::BrokersDown.finding(format!("{} {state}", subject(ids)), "brokers list")
-        });
+        let down = |ids: &[u32], state: &str| {
+            let summary = || format!("{} {state}", subject(ids));
+            (!ids.is_empty()).then(|| FindingKind::BrokersDown.finding(summary(), "brokers list"))
+        };
+        let mut unregistered = down(
+            &self.unregistered_brokers,
+            "assigned replicas but not registered",
+        );
+        if let Some(finding) = &mut unregistered {
+            finding.message = format!("{}; {UNREGISTERED_ADVICE}", finding.summary);
+            finding.advice = Some(UNREGISTERED_ADVICE.to_owned());
+        }
+        let causes = down(&self.fenced_brokers, "fenced")
+            .into_iter()
+            .chain(unregistered);
         let partitions = [
             (self.offline_partitions, "offline", true),
             (self.under_min_isr_partitions, "under-min-isr", true),

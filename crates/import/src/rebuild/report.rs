@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use dmq_metadata::min_isr::PastCopies;
-use dmq_metadata::{BrokerId, ConfigSpec, Image, MIN_INSYNC_REPLICAS, Scope, min_isr, throttle};
+use dmq_metadata::{
+    BrokerId, ConfigSpec, Image, MIN_INSYNC_REPLICAS, Policies, Scope, min_isr, throttle,
+};
 use jiff::Timestamp;
 
 use super::choice::Candidate;
@@ -132,6 +134,12 @@ pub(super) fn unsent(image: &Image, backup: Option<&Image>, past: &PastCopies) -
     let users = image.properties();
     let users = users.filter(|row| matches!(row.scope, Scope::User(_)));
     let cordons = &image.cordoned_brokers() | &image.demoted_brokers();
+    let patterns = list(
+        Policies::of(image)
+            .all()
+            .iter()
+            .map(|policy| &policy.pattern),
+    );
     let mut lines = vec![
         match backup {
             Some(_) => "from the backup, without any later changes:".to_owned(),
@@ -150,6 +158,14 @@ pub(super) fn unsent(image: &Image, backup: Option<&Image>, past: &PastCopies) -
                 "none".to_owned()
             } else {
                 list(cordons)
+            }
+        ),
+        format!(
+            "  topic policies: {}",
+            if patterns.is_empty() {
+                "none"
+            } else {
+                &patterns
             }
         ),
         format!(

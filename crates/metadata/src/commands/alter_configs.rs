@@ -174,6 +174,7 @@ impl AlterConfigs {
 
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         let mut decision = self.evaluate(context)?;
+        self.check_policies(context.image, &decision.changes)?;
         decision.changes.extend(undo::disown(context.image, self)?);
         Ok(decision)
     }

@@ -15,6 +15,7 @@ use crate::rows::topic::{Topic, TopicRef};
 use crate::rows::wire::wire_struct;
 use crate::rules::election::successor;
 use crate::rules::longest_log;
+use crate::rules::policies::Policies;
 use crate::rules::reassignment::{completed, needs_confirmation, on_replicas, pending};
 #[cfg(test)]
 use crate::tests::{fixtures, generators};
@@ -115,6 +116,14 @@ impl AlterReassignment {
             let rule =
                 format!("writes with acks=all would fail, because min.insync.replicas is {needed}");
             return Err(invalid(format!("{:?}", numbers(&self.target)), &rule));
+        }
+        if let Some(topic) = image
+            .topic_by_id(old.topic_id)
+            .filter(|_| self.target.len() < original.len())
+        {
+            Policies::of(image)
+                .matching(&topic.name)
+                .check_replicas(self.target.len())?;
         }
         Ok(&self.target)
     }

@@ -16,8 +16,8 @@ pub(crate) fn effective(image: &Image, envelope: &Envelope) -> Option<u64> {
 
 /// Whether the budget applies to the command as a whole.
 ///
-/// Batches and transactions check each operation separately. Feature flags, controller
-/// registrations, and Kafka's voters, features and holds have their own small limits, and there is
+/// Batches and transactions check each operation separately. Feature flags, topic policies,
+/// controller registrations, and Kafka's voters, features and holds have their own small limits, and there is
 /// at most one cordon and demotion per broker. An adoption records replicas that exist already,
 /// gaps are bounded by the replicas, overrides by the moves in progress, and a move job checks its own plan. No other
 /// command grows the state.

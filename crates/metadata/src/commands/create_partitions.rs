@@ -11,6 +11,7 @@ use crate::rows::rejection::{Rejection, RejectionCode};
 use crate::rows::reply::{Reply, TopicCreated};
 use crate::rows::topic::{Topic, TopicRef};
 use crate::rows::wire::wire_struct;
+use crate::rules::policies::Policies;
 #[cfg(test)]
 use crate::tests::{fixtures, generators};
 
@@ -60,7 +61,11 @@ impl CreatePartitions {
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         let topic = context.topic(&self.topic)?;
         let factor = count(context.partition(topic, PartitionId(0))?.target().len());
-        let replicas = lay_out(context, &self.layout(topic, factor)?)?;
+        let layout = self.layout(topic, factor)?;
+        Policies::of(context.image)
+            .matching(&topic.name)
+            .check_growth(self.count)?;
+        let replicas = lay_out(context, &layout)?;
         let grown = Topic {
             partition_count: self.count,
             ..Topic::clone(topic)

@@ -22,6 +22,7 @@ use crate::rows::wire::{DecodeError, Wire, message};
 use crate::rules::config::conflicts;
 use crate::rules::directories;
 use crate::rules::placement::{self, Candidate};
+use crate::rules::policies::Policies;
 
 /// The maximum number of partitions that one command can create. The limit exists because each
 /// entry is written in a single SQL transaction.
@@ -101,6 +102,9 @@ impl CreateTopic {
             conflicts::check_topic(&given, |name| context.image.topic_setting(&topic, name))?;
             conflicts::check_tiered(context.image, None, &topic, &given)?;
         }
+        Policies::of(context.image)
+            .matching(&topic.name)
+            .check_creation(context.image, &topic)?;
         let reply = Reply::TopicCreated(TopicCreated {
             topic_id: topic.id,
             name: topic.name.clone(),

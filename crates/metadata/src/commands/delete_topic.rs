@@ -9,6 +9,7 @@ use crate::rows::rejection::{Rejection, RejectionCode};
 use crate::rows::reply::{Reply, TopicDeleted};
 use crate::rows::topic::TopicRef;
 use crate::rows::wire::{DecodeError, Wire, message};
+use crate::rules::policies::Policies;
 
 /// A request to delete a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +37,9 @@ impl DeleteTopic {
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         let topic = context.topic(&self.topic)?;
         Self::check_enabled(context.image)?;
+        Policies::of(context.image)
+            .matching(&topic.name)
+            .check_deletion()?;
         let reply = Reply::TopicDeleted(TopicDeleted {
             topic_id: topic.id,
             name: topic.name.clone(),

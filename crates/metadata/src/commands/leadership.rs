@@ -67,6 +67,7 @@ impl Command {
             | Self::CreatePartitions(_)
             | Self::SetFeatureLevel(_)
             | Self::SetFlags(_)
+            | Self::AlterTopicPolicies(_)
             | Self::SetCeilings(_)
             | Self::RecordGaps(_)
             | Self::SetCordon(_)

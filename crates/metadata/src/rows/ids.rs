@@ -175,6 +175,8 @@ impl FeatureLevel {
     pub const REVOKED_TOKENS: Self = Self(11);
     /// The level that limits the delegation tokens of each owner.
     pub const TOKEN_SHARES: Self = Self(11);
+    /// The level that adds topic policies, and protects Kafka's internal topics.
+    pub const TOPIC_POLICIES: Self = Self(11);
 }
 
 impl LeaderEpoch {

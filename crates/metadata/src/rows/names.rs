@@ -167,6 +167,14 @@ impl TopicName {
         accept_if(text, fits, RejectionCode::InvalidTopic, "topicName", rule).map(Self)
     }
 
+    /// Whether Kafka's coordinators keep their state in this topic.
+    pub fn is_internal(&self) -> bool {
+        matches!(
+            self.as_str(),
+            "__consumer_offsets" | "__transaction_state" | "__share_group_state"
+        )
+    }
+
     /// Returns the name with `.` replaced by `_`, as it appears in Kafka's metric names. This form
     /// must be unique across topics.
     pub fn collision_form(&self) -> String {

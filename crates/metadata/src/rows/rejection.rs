@@ -121,6 +121,8 @@ codes! {
     NoReassignmentInProgress = "NO_REASSIGNMENT_IN_PROGRESS",
     /// `delete.topic.enable` is false.
     TopicDeletionDisabled = "TOPIC_DELETION_DISABLED",
+    /// A topic policy forbids the change, or the topic is one of Kafka's internal ones.
+    PolicyViolation = "POLICY_VIOLATION",
 }
 
 impl Rejection {

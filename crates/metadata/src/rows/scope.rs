@@ -43,6 +43,8 @@ pub enum Scope {
     Cordons,
     /// The move jobs, with their pending and running moves.
     MoveJobs,
+    /// The topic policies, with one row per pattern.
+    TopicPolicies,
     /// The feature flags, with one row per enabled flag. This scope must sort last.
     Flags,
 }
@@ -58,8 +60,8 @@ wire_struct! { PropertyKey = PropertyKey { scope, name } }
 impl Scope {
     /// Parses `brokers/1`, `brokers/default`, `users/NAME`, `users/default`, `groups/NAME`,
     /// `client-metrics/NAME`, `acls`, `client-quotas`, `scram-credentials`, `delegation-tokens`,
-    /// `controllers/1`, `kafka`, `undo`, `kafka-features`, `demotions`, `cordons`, `move-jobs` or
-    /// `flags`.
+    /// `controllers/1`, `kafka`, `undo`, `kafka-features`, `demotions`, `cordons`, `move-jobs`,
+    /// `topic-policies` or `flags`.
     ///
     /// # Errors
     /// Returns `INVALID_REQUEST` on field `name` or `principal`.
@@ -90,6 +92,7 @@ impl Scope {
             None if text == "demotions" => Ok(Self::Demotions),
             None if text == "cordons" => Ok(Self::Cordons),
             None if text == "move-jobs" => Ok(Self::MoveJobs),
+            None if text == "topic-policies" => Ok(Self::TopicPolicies),
             None if text == "flags" => Ok(Self::Flags),
             _ => Err(invalid(
                 text,
@@ -127,6 +130,7 @@ impl fmt::Display for Scope {
             Self::Demotions => f.write_str("demotions"),
             Self::Cordons => f.write_str("cordons"),
             Self::MoveJobs => f.write_str("move-jobs"),
+            Self::TopicPolicies => f.write_str("topic-policies"),
             Self::Flags => f.write_str("flags"),
         }
     }

@@ -10,17 +10,10 @@ use std::sync::Arc;
 
 use super::directories::is_available;
 use super::eligibility::{self, minimum_isr};
-use super::quarantine::{TRANSACTION_STATE, is_exempt};
+use super::quarantine::is_exempt;
 use crate::image::Image;
 use crate::rows::ids::BrokerId;
 use crate::rows::partition::Partition;
-
-/// Only Kafka's coordinators write to these, and they always wait for the whole ISR.
-const INTERNAL_TOPICS: [&str; 3] = [
-    "__consumer_offsets",
-    "__share_group_state",
-    TRANSACTION_STATE,
-];
 
 /// Whether the broker is in a safe quarantine, or on probation after one.
 pub fn keeps_leaders(image: &Image, broker: BrokerId) -> bool {
@@ -30,9 +23,10 @@ pub fn keeps_leaders(image: &Image, broker: BrokerId) -> bool {
 
 /// Whether the broker leads the partition or is its paused leader, and is replaced only on evidence.
 pub fn is_kept(image: &Image, partition: &Partition, broker: BrokerId) -> bool {
+    // Only Kafka's coordinators write to these topics, and they always wait for the whole ISR.
     let is_internal = || {
         let topic = image.topic_by_id(partition.topic_id);
-        topic.is_some_and(|topic| INTERNAL_TOPICS.contains(&topic.name.as_str()))
+        topic.is_some_and(|topic| topic.name.is_internal())
     };
     keeps_leaders(image, broker)
         && leader_of(image, partition) == Some(broker)

@@ -209,6 +209,7 @@ fn random_commands_never_grow_the_state_beyond_the_budget() {
             let is_exempt = matches!(
                 command,
                 Command::SetFlags(_)
+                    | Command::AlterTopicPolicies(_)
                     | Command::SetCordon(_)
                     | Command::EditMoveJob(_)
                     | Command::DemoteBroker(_)

@@ -9,6 +9,7 @@ use dmq_metadata::{BrokerId, Image, Partition, Rejection, RejectionCode, TopicId
 
 use super::{PlanRequest, input};
 use crate::disks::{DiskWait, Outlook};
+use crate::jobs::draft::reassignment;
 use crate::sizes::Snapshot;
 use crate::{Broker, Cluster, Goal, Plan, PlanError, SkipReason, Skipped, solver};
 
@@ -126,7 +127,23 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn plan(&mut self) -> Result<Plan, Rejection> {
-        self.solve().map_err(|error| self.reject(error))
+        let plan = self.solve().map_err(|error| self.reject(error))?;
+        plan.moves
+            .iter()
+            .try_for_each(|it| self.check_policies(it))?;
+        Ok(plan)
+    }
+
+    /// A topic policy restricts only moves that leave fewer replicas.
+    fn check_policies(&self, step: &crate::Move) -> Result<(), Rejection> {
+        let row = self.partitions[step.partition];
+        if step.replicas.len() >= row.original().len() {
+            return Ok(());
+        }
+        match reassignment(row, &target(step)).preview(self.image, row) {
+            Err(rejection) if rejection.code == RejectionCode::PolicyViolation => Err(rejection),
+            _ => Ok(()),
+        }
     }
 
     fn solve(&mut self) -> Result<Plan, PlanError> {

@@ -19,7 +19,7 @@ const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
 
 /// Routes that need more than the reader role, and the role each requires. Routes in `OPEN` need no
 /// account at all.
-const CHANGES: [(&str, &str); 40] = [
+const CHANGES: [(&str, &str); 41] = [
     ("DELETE /reassignments", "writer"),
     ("PUT /reassignments", "writer"),
     ("DELETE /reassignments/throttles", "writer"),
@@ -32,6 +32,7 @@ const CHANGES: [(&str, &str); 40] = [
     ("PATCH /kafka/quotas", "admin"),
     ("GET /kafka/scram-credentials", "admin"),
     ("PATCH /kafka/scram-credentials", "admin"),
+    ("PATCH /topic-policies", "admin"),
     ("POST /elections", "writer"),
     ("POST /partitions:alter", "broker"),
     ("POST /producer-ids", "broker"),

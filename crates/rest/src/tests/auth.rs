@@ -75,6 +75,7 @@ fn admin_routes_match_the_expected_list() {
             "GET /quorum/snapshots/latest",
             "PUT /quorum/voters",
             "POST /quorum:initialize",
+            "PATCH /topic-policies",
         ]
     );
 }

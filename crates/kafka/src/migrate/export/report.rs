@@ -2,7 +2,7 @@
 
 use dmq_metadata::kafka::config_problems;
 use dmq_metadata::min_isr::{self, Lowering};
-use dmq_metadata::{Image, Scope, throttle};
+use dmq_metadata::{Image, Policies, Scope, throttle};
 
 /// Names everything that KRaft will not have, or cannot use. Sensitive values are redacted.
 pub fn left_behind(image: &Image) -> Vec<String> {
@@ -31,6 +31,12 @@ pub fn left_behind(image: &Image) -> Vec<String> {
     }));
     lines.extend(image.quarantines().map(|(id, _)| {
         format!("the quarantine of broker {id} is dropped, so stop that broker if it is still sick")
+    }));
+    lines.extend(Policies::of(image).all().iter().map(|policy| {
+        format!(
+            "topic policy {} is dropped, so KRaft will not enforce {policy}",
+            policy.pattern
+        )
     }));
     let groups = image.groups().count();
     if groups > 0 {

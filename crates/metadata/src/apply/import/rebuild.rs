@@ -90,6 +90,13 @@ impl Builder {
         let abandoned = lost_offsets::abandon(end, &ends);
         self.image.update(abandoned.as_slice())?;
         self.record_minimums(backup, past)?;
+        if self.level_max < FeatureLevel::TOPIC_POLICIES {
+            let policies = self.image.configs_in(&Scope::TopicPolicies);
+            let deletions: Vec<_> = policies
+                .map(|row| Change::DeleteProperty(row.key()))
+                .collect();
+            self.image.update(&deletions)?;
+        }
         // The next incarnation must start after every event, so those of a later one stay behind.
         let is_earlier = |backup: &&Image| backup.index().0 >> 32 <= self.index.0 >> 32;
         let backup = backup.filter(is_earlier);
@@ -180,7 +187,7 @@ fn is_inherited(image: &Image, backup: &Image, row: &Property) -> bool {
             property_value_at(backup.feature_level(), row).is_none()
                 && image.property(&row.scope, &row.name).is_none()
         }
-        Scope::User(_) => true,
+        Scope::User(_) | Scope::TopicPolicies => true,
         Scope::Cordons | Scope::Demotions => {
             (row.name.parse()).is_ok_and(|id| image.broker(BrokerId(id)).is_some())
         }

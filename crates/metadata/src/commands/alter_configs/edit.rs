@@ -4,8 +4,9 @@ use std::fmt;
 
 use super::{AlterConfigs, ConfigAction, ConfigEdit, ConfigResource};
 use crate::commands::decision::repeated;
-use crate::commands::proposals::min_isr;
+use crate::commands::proposals::min_isr::{self, Lowering};
 use crate::image::Image;
+use crate::rows::changes::Change;
 use crate::rows::config::{
     ConfigKind, ConfigSpec, MIN_INSYNC_REPLICAS, NamedConfig, invalid_name, may_be_sensitive,
 };
@@ -13,6 +14,7 @@ use crate::rows::rejection::{Rejection, RejectionCode};
 use crate::rows::scope::Scope;
 use crate::rows::topic::Topic;
 use crate::rules::config::Rules;
+use crate::rules::policies::{Policies, Version};
 
 impl AlterConfigs {
     /// Checks the names and values against the rules of this cluster. Call it before
@@ -33,6 +35,44 @@ impl AlterConfigs {
         self.check_by(rules)?;
         if self.edits_min_isr() {
             min_isr::admit_edit(image, self)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the changes of a client's edit. The controller's own edits are undone after their move.
+    pub(super) fn check_policies(
+        &self,
+        image: &Image,
+        changes: &[Change],
+    ) -> Result<(), Rejection> {
+        let policies = Policies::of(image);
+        if let Some(topic) = self.topic(image) {
+            let lowering = Lowering::recorded(image, topic.id);
+            let before = Version {
+                image,
+                topic,
+                configured_min_isr: lowering.map(|it| min_isr::configured(image, topic, Some(&it))),
+            };
+            let after = Version {
+                image,
+                topic: match changes.first() {
+                    Some(Change::PutTopic(edited)) => edited,
+                    _ => topic,
+                },
+                // An edit of the minimum ends its lowering.
+                configured_min_isr: before.configured_min_isr.filter(|_| !self.edits_min_isr()),
+            };
+            return policies.matching(&topic.name).check_configs(before, after);
+        }
+        if matches!(self.resource.scope(), Some(Scope::Broker(_))) && !policies.all().is_empty() {
+            let names: Vec<&str> = self
+                .edits
+                .iter()
+                .filter_map(|edit| self.setting_of(edit))
+                .collect();
+            let after = super::with_changes(image, changes)?;
+            let [old, new] = [image, &after].map(min_isr::configured_where_lowered);
+            policies.check_inheritance((image, &old), (&after, &new), &names)?;
         }
         Ok(())
     }

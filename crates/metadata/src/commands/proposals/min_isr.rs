@@ -76,13 +76,22 @@ fn inherited(image: &Image) -> u32 {
     value.and_then(|value| value.parse().ok()).unwrap_or(1)
 }
 
+/// Returns the configured minimum of each topic with a lowering that has not been undone.
+pub(crate) fn configured_where_lowered(image: &Image) -> BTreeMap<TopicId, u32> {
+    let minimums = lowerings(image).into_iter().filter_map(|(id, lowering)| {
+        Some((
+            id,
+            configured(image, image.topic_by_id(id)?, Some(&lowering)),
+        ))
+    });
+    minimums.collect()
+}
+
 /// Returns the topics whose minimum is lowered now, each with its configured one.
 pub fn lowered(image: &Image) -> BTreeMap<TopicId, u32> {
-    let in_effect = lowerings(image).into_iter().filter_map(|(id, lowering)| {
-        let minimum = configured(image, image.topic_by_id(id)?, Some(&lowering));
-        (image.min_insync_replicas(id) < minimum).then_some((id, minimum))
-    });
-    in_effect.collect()
+    let mut minimums = configured_where_lowered(image);
+    minimums.retain(|id, minimum| image.min_insync_replicas(*id) < *minimum);
+    minimums
 }
 
 /// Returns the ISR size that protects a partition as its topic was configured to. The replicas

@@ -27,6 +27,9 @@ impl<'a> Collector<'a> {
             Scope::Demotions => self.set_broker_state(EventKind::BrokerDemoted, name),
             Scope::Flags => self.add_in(scope, EventKind::FlagSet, format!("{name}=on")),
             Scope::MoveJobs => self.put_job(row),
+            Scope::TopicPolicies => {
+                self.add_in(scope, EventKind::TopicPolicySet, format!("{name}: {value}"));
+            }
             Scope::Acls
             | Scope::ClientQuotas
             | Scope::ScramCredentials
@@ -49,6 +52,7 @@ impl<'a> Collector<'a> {
                 (EventKind::LogComparisonSet, Some("off".to_owned()))
             }
             Scope::Flags => (EventKind::FlagSet, Some(format!("{name}=off"))),
+            Scope::TopicPolicies => (EventKind::TopicPolicyDeleted, Some(name.clone())),
             Scope::KafkaFeatures => (EventKind::KafkaFeatureSet, Some(format!("{name}=0"))),
             Scope::Acls => {
                 let acl = Acl::from_key(scope, name);

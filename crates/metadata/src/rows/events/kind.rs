@@ -114,6 +114,9 @@ kinds! {
     TokenExpiryChanged = "TOKEN_EXPIRY_CHANGED", "changed the expiry of" "delegation token";
     /// A delegation token was removed, by a client or after its expiry.
     TokenExpired = "TOKEN_EXPIRED", "expired" "delegation token";
+    /// This and the later kinds need level 11.
+    TopicPolicySet = "TOPIC_POLICY_SET", "set" "topic policy";
+    TopicPolicyDeleted = "TOPIC_POLICY_DELETED", "deleted" "topic policy";
 }
 
 impl EventKind {

@@ -78,6 +78,7 @@ fn is_published(scope: &Scope, name: &str) -> bool {
         | Scope::Demotions
         | Scope::Cordons
         | Scope::MoveJobs
+        | Scope::TopicPolicies
         | Scope::Flags => false,
     }
 }

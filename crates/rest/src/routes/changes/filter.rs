@@ -123,6 +123,7 @@ fn is_internal(scope: &Scope) -> bool {
             | Scope::Kafka
             | Scope::KafkaFeatures
             | Scope::MoveJobs
+            | Scope::TopicPolicies
     )
 }
 
