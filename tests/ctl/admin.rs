@@ -275,7 +275,11 @@ async fn topics_alter_adds_partitions_and_changes_the_replication_factor() -> an
                 "--replication-factor",
             ),
             (0, "topics create __consumer_offsets -r 1", "created"),
-            (1, "topics alter __consumer_offsets -p 2", "no longer find"),
+            (
+                1,
+                "topics alter __consumer_offsets -p 2 --strict",
+                "no longer find",
+            ),
         ],
     )?;
     assert_eq!(

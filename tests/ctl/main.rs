@@ -3,6 +3,7 @@
 mod admin;
 mod connect;
 mod events;
+mod guards;
 mod health;
 mod members;
 mod moves;

@@ -412,7 +412,7 @@ async fn command_fails_after_its_other_moves_if_a_partition_cannot_move() -> any
 async fn drain_of_an_unregistered_broker_keeps_a_concurrent_change() -> anyhow::Result<()> {
     let (mut quorum, shell) = sample_quorum(1).await?;
     let rest = quorum.rest(1)?;
-    shell.out("dmqctl topics delete sessions && dmqctl brokers unregister 103")?;
+    shell.out("dmqctl topics delete sessions && dmqctl brokers unregister 103 --force")?;
     let mut drain = start(&shell, "drain", "brokers drain 103 --wave-size 1").await?;
 
     // This outdates the only pending move, and leaves no trace of the broker for the next plan.

@@ -95,7 +95,7 @@ async fn deleting_an_internal_topic_is_a_check() -> anyhow::Result<()> {
             (0, &by_id, warning),
             (1, &by_id, "UNKNOWN_TOPIC_ID"),
             (0, &format!("{by_name} --strict --if-exists"), "not exist"),
-            (0, "topics delete orders --strict", "deleted"),
+            (1, "topics delete orders --strict", "all its records"),
         ],
     )
 }

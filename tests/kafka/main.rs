@@ -30,6 +30,7 @@ mod limits;
 mod longest_log;
 mod migration;
 mod moves;
+mod policies;
 mod principals;
 mod properties;
 mod quarantine;

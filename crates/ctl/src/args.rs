@@ -3,8 +3,8 @@
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::commands::{
-    acls, backup, brokers, check, configs, events, features, jobs, kafka, partitions, quorum,
-    quotas, reassignments, rebalance, topics, users, watch,
+    acls, backup, brokers, check, configs, events, features, jobs, kafka, partitions, policies,
+    quorum, quotas, reassignments, rebalance, topics, users, watch,
 };
 use crate::connect::Connection;
 use crate::contexts;
@@ -80,6 +80,9 @@ pub(crate) enum Metadata {
     /// Show and change the configs of topics, brokers, users and groups.
     #[command(subcommand)]
     Configs(configs::Command),
+    /// List, set and delete the policies that protect topics and restrict their settings.
+    #[command(subcommand)]
+    Policies(policies::Command),
     /// List, set and remove the quotas of Kafka clients.
     #[command(subcommand)]
     Quotas(quotas::Command),
@@ -139,6 +142,7 @@ impl Metadata {
                 true
             }
             Self::Acls(command) => !matches!(**command, acls::Command::List { .. }),
+            Self::Policies(command) => !matches!(command, policies::Command::List),
             Self::Quotas(command) => !matches!(command, quotas::Command::List(_)),
             Self::Events(command) => command.asks_for_credentials(),
             Self::Configs(command) => command.changes_an_account(),
@@ -151,6 +155,7 @@ impl Metadata {
             Self::Topics(command) => command.run(connection, format).await,
             Self::Partitions(command) => command.run(&connection, format).await,
             Self::Configs(command) => command.run(&connection, format).await,
+            Self::Policies(command) => Box::pin(command.run(&connection, format)).await,
             Self::Quotas(command) => command.run(&connection, format).await,
             Self::Acls(command) => command.run(&connection, format).await,
             Self::Users(command) => command.run(&connection, format).await,
@@ -177,6 +182,9 @@ mod tests {
             ("brokers quarantine 1 --dry-run", true),
             ("brokers release 1", true),
             ("events --kind credential-set", true),
+            ("policies set a --protected", true),
+            ("policies delete a", true),
+            ("policies list", false),
             ("events", false),
             ("brokers list", false),
             ("acls list", false),

@@ -3,6 +3,9 @@
 //! A script cannot respond to a prompt, so a check only warns unless the command
 //! runs on a terminal or has `--strict`.
 
+pub(crate) mod harm;
+pub(crate) mod stakes;
+
 use std::io::{self, IsTerminal as _, Write as _};
 
 use anyhow::ensure;
@@ -47,6 +50,14 @@ impl Flags {
         let answer = answer.transpose()?.unwrap_or_default().to_lowercase();
         ensure!(matches!(answer.trim(), "y" | "yes"), "not confirmed");
         Ok(())
+    }
+
+    /// Previews the checks in a dry run, and confirms them otherwise.
+    pub(crate) async fn review(self, checks: &[String], is_dry_run: bool) -> anyhow::Result<()> {
+        if is_dry_run {
+            return self.preview(checks);
+        }
+        self.confirm(checks).await
     }
 
     /// Whether a check that was never confirmed must stop the command.

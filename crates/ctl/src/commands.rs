@@ -12,6 +12,7 @@ pub(crate) mod jobs;
 pub(crate) mod kafka;
 mod members;
 pub(crate) mod partitions;
+pub(crate) mod policies;
 pub(crate) mod quorum;
 pub(crate) mod quotas;
 pub(crate) mod reassignments;

@@ -25,8 +25,8 @@ topics alter orders --partitions 12
 topics alter orders --replication-factor 4 --throttle 50MB
 # Delete a topic
 topics delete orders
-# In a script, fail instead of deleting one of Kafka's internal topics
-topics delete orders --strict
+# Show what deleting a topic would destroy
+topics delete orders --dry-run
 # List the partitions that have no leader or too few in-sync replicas
 partitions list --offline --under-min-isr
 # List the partitions that have a replica on broker 4
@@ -117,10 +117,24 @@ configs get topics orders
 configs get brokers default --overrides
 # Keep a topic's records for one day
 configs set topics orders retention.ms=1d
+# In a script, fail if the new retention is shorter than the current one
+configs set topics orders retention.ms=30d --strict
 # Change a default for the whole cluster
 configs set brokers default min.insync.replicas=2
 # Return to the default retention
 configs unset topics orders retention.ms
+# List the policies, and the topics that break them
+policies list
+# Protect topics from deletion, a shorter retention and the end of compaction
+policies set 'orders-*' --protected
+# Require three replicas and a day of retention for all topics
+policies set '*' --min-replicas 3 --min-insync-replicas 2 --min-retention 1d
+# Exempt one topic from the protection of a prefix
+policies set orders-test --protected=false
+# Remove one field, and keep the others
+policies set '*' --unset min-retention
+# Delete a policy
+policies delete 'orders-*'
 # List all quotas
 quotas list
 # List the quotas of one user

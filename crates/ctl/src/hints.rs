@@ -95,6 +95,10 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
             "Start more brokers or lower --replication-factor. Run `brokers list` to see the \
              registered brokers."
         }
+        "POLICY_VIOLATION" => {
+            "Run `policies list` to see the policies. An admin can change them with `policies \
+             set`, and lift a topic's protection with `policies set TOPIC --protected=false`."
+        }
         "BROKER_ID_NOT_REGISTERED" => "Run `brokers list` to see the registered brokers.",
         "UNINITIALIZED" => {
             "Start all nodes of the new quorum. Each running node logs which nodes are still \
@@ -110,6 +114,9 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
         }
         "CONFLICT" if problem.field.as_deref() == Some("state") => {
             "Run `jobs list` to see the jobs."
+        }
+        "CONFLICT" if problem.field.as_deref() == Some("force") => {
+            "Run `brokers drain` and stop the broker first, or add --force."
         }
         "CONFLICT" | "NOT_CAUGHT_UP" => {
             "Run `dmqctl quorum members` to see which voters are up and caught up."

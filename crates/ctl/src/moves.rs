@@ -25,6 +25,8 @@ pub(crate) struct Submission<'a> {
     connection: &'a Connection,
     flags: &'a Flags,
     spec: PlanSpec,
+    /// The command's own checks, which are confirmed together with the plan's.
+    own_checks: Vec<String>,
     /// The checks that the user has accepted.
     confirmed: Vec<String>,
 }
@@ -39,8 +41,13 @@ impl<'a> Submission<'a> {
             connection,
             flags,
             spec,
+            own_checks: Vec::new(),
             confirmed: Vec::new(),
         }
+    }
+
+    pub(crate) fn with_checks(self, own_checks: Vec<String>) -> Self {
+        Self { own_checks, ..self }
     }
 
     /// Fails unless the goal is possible and its checks are accepted. A command calls this before
@@ -90,6 +97,8 @@ impl<'a> Submission<'a> {
     async fn preview(&self) -> anyhow::Result<Plan> {
         let planned = Box::pin(self.connection.client.plan(&self.spec)).await;
         let mut plan = planned.context("failed to plan the moves")?.body;
+        plan.checks.extend_from_slice(&self.own_checks);
+        plan.warnings.extend_from_slice(&self.own_checks);
         if let Some(path) = &self.flags.plan.save_rollback
             && path.exists()
             && !plan.moves.is_empty()

@@ -160,6 +160,20 @@ pub(crate) fn period(milliseconds: u64) -> String {
     format!("{:#}", HumanDuration(Duration::from_millis(milliseconds)))
 }
 
+/// Formats milliseconds in the largest unit that needs no rounding, as in `7d` or `90m`.
+pub(crate) fn exact_period(milliseconds: u64) -> String {
+    let units = [
+        (86_400_000, "d"),
+        (3_600_000, "h"),
+        (60_000, "m"),
+        (1_000, "s"),
+    ];
+    let fits =
+        |(size, _): &(u64, &str)| milliseconds >= *size && milliseconds.is_multiple_of(*size);
+    let (size, unit) = units.into_iter().find(fits).unwrap_or((1, "ms"));
+    format!("{}{unit}", milliseconds / size)
+}
+
 /// Formats a Unix timestamp in milliseconds as UTC.
 pub(crate) fn time(milliseconds: i64) -> String {
     or_dash(jiff::Timestamp::from_second(milliseconds / 1000).ok())

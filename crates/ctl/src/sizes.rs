@@ -73,6 +73,10 @@ impl OfTopics {
         self.known.get(topic)
     }
 
+    pub(crate) fn all(&self) -> impl Iterator<Item = &TopicSize> {
+        self.known.values()
+    }
+
     pub(crate) fn of_partition(&self, topic: &str, partition: u32) -> Option<u64> {
         *self.of(topic)?.partition_bytes.get(partition as usize)?
     }

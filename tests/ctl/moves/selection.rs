@@ -162,7 +162,8 @@ async fn patterns_and_exclusions_select_the_topics_that_move() -> anyhow::Result
     );
     let lower = shell.exits(1, "dmqctl topics alter '*' -r 1 --strict")?;
     has(&lower, &["'*' lowers the replication factor of 2 topics"]);
-    shell.out("dmqctl topics alter orders -r 1 --strict --dry-run")?;
+    let named = shell.exits(0, "dmqctl topics alter orders -r 1 --dry-run")?;
+    assert!(!named.contains("lowers the replication factor"), "{named}");
     let typo = shell.exits(
         1,
         "dmqctl reassignments cancel --all --exclude-topic logs-olf",

@@ -304,7 +304,11 @@ async fn replaced_broker_process_is_rejected_and_deletions_are_logged() -> anyho
     );
     cluster.unfence(1).await?;
 
-    cluster.rest.delete("/brokers/3").await?.success()?;
+    cluster
+        .rest
+        .delete("/brokers/3?force=true")
+        .await?
+        .success()?;
     cluster.rest.delete("/topics/orders").await?.success()?;
     for line in [
         r#"INFO unregistered broker 3 account="anonymous" partitions=1"#,

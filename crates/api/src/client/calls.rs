@@ -103,11 +103,11 @@ impl Client {
         self.write(Method::POST, "/brokers", Some(request)).await
     }
 
-    /// Unregisters a broker, even if it holds the only copy of a partition.
-    pub async fn unregister_broker(&self, id: u32) -> Result<Answer<()>, ClientError> {
-        let raw = self
-            .submit(Method::DELETE, &format!("/brokers/{id}"), None::<&()>)
-            .await?;
+    /// Unregisters a broker, even if it holds the only copy of a partition. A live broker that has
+    /// replicas needs `force`, which nodes of 0.6.0 reject as an unknown parameter.
+    pub async fn unregister_broker(&self, id: u32, force: bool) -> Result<Answer<()>, ClientError> {
+        let path = format!("/brokers/{id}{}", if force { "?force=true" } else { "" });
+        let raw = self.submit(Method::DELETE, &path, None::<&()>).await?;
         Ok(raw.without_body())
     }
 

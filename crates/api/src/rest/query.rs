@@ -137,6 +137,25 @@ pub struct TryWriteQuery {
     pub validate_only: Option<bool>,
 }
 
+/// Query parameters of `DELETE /brokers/{id}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+#[non_exhaustive]
+pub struct UnregisterBrokerQuery {
+    /// When to acknowledge the write. Default: `projected`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(inline)]
+    pub ack: Option<Ack>,
+    /// Timeout in milliseconds, after which the response is 504 and the outcome is unknown. Range:
+    /// 1 to 60000. Default: 10000.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout_ms: Option<u64>,
+    /// Unregister the broker even if it is not fenced and has replicas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub force: Option<bool>,
+}
+
 /// Query parameters of `GET /quorum/events`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]

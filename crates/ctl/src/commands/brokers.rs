@@ -69,8 +69,8 @@ pub(crate) enum Command {
     Unregister {
         /// Broker ID.
         id: u32,
-        /// Unregister the broker even if it holds the only copy of a partition, which loses that
-        /// partition's records.
+        /// Unregister the broker even if it is live and has replicas, or holds the only copy of a
+        /// partition, which loses that partition's records.
         #[arg(long)]
         force: bool,
     },
@@ -272,7 +272,15 @@ async fn unregister(
          lost\nRun `brokers drain {id}` first, or add --force if its data is gone for good.",
         counted(broker.only_copies, "partition")
     );
-    let unregistered = connection.client.unregister_broker(id).await;
+    let is_in_use = !broker.fenced && broker.replicas > 0;
+    ensure!(
+        force || !is_in_use,
+        "broker {id} is live and has {}, which would stop serving clients\nRun `brokers drain \
+         {id}` and stop the broker first, or add --force.",
+        counted(broker.replicas, "replica")
+    );
+    // Nodes of 0.6.0 reject the parameter, so it is sent only if --force is both given and needed.
+    let unregistered = connection.client.unregister_broker(id, is_in_use).await;
     unregistered.with_context(|| format!("failed to unregister broker {id}"))?;
     if broker.replicas > 0 {
         print_stderr(&format!(

@@ -2,6 +2,7 @@
 
 mod names;
 mod resource;
+mod review;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -18,6 +19,7 @@ use dmq_files::text;
 use http::Method;
 
 use self::resource::{Kind, Resource};
+use crate::checks;
 use crate::connect::{Connection, Freshness};
 use crate::output::{Format, counted, joined, line, print_stderr};
 use crate::table::Table;
@@ -71,9 +73,11 @@ pub(crate) struct AlterFlags {
     /// Accept a broker config that the quorum does not know, such as a plugin's.
     #[arg(long)]
     force: bool,
-    /// Validate the change without making it.
+    /// Validate the change and show what it would destroy, without making it.
     #[arg(long)]
     dry_run: bool,
+    #[command(flatten)]
+    checks: checks::Flags,
 }
 
 /// The name of a config, and its new value or `None` to remove it.
@@ -233,6 +237,12 @@ async fn alter(
         .find(|key| !names::is_known(&known, key));
     let request = request(&known, edits)?;
     let Some(key) = unknown.filter(|_| !flags.force) else {
+        let checks = Box::pin(review::checks(connection, resource, &known, &request)).await?;
+        if !checks.is_empty() {
+            // Do not ask about a change that would be rejected.
+            send(connection, &path, &request, true).await?;
+            flags.checks.review(&checks, flags.dry_run).await?;
+        }
         return Ok(send(connection, &path, &request, flags.dry_run).await?);
     };
     // A cluster that serves Kafka accepts any name for a broker, misspelt or not. For other names,

@@ -2,6 +2,7 @@
 
 mod alter;
 mod assignment;
+mod delete;
 mod show;
 
 use anyhow::Context as _;
@@ -11,32 +12,15 @@ use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::configs::ConfigsResponse;
 use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest};
 use http::HeaderValue;
-use serde_json::json;
 
 use self::alter::Alter;
 use self::assignment::ReplicaLists;
-use crate::checks;
+use self::delete::Delete;
 use crate::commands::configs::setting;
-use crate::commands::topic_lookup::{get, latest, name};
+use crate::commands::topic_lookup::{get, name};
 use crate::connect::{Connection, Freshness};
-use crate::hints::has_code;
 use crate::output::{Format, line};
 use crate::units::values::{Unit, stored};
-
-/// Kafka's internal topics, and what is lost with each.
-const INTERNAL_TOPICS: [(&str, &str); 4] = [
-    (
-        "__consumer_offsets",
-        "the committed offsets of all consumer groups",
-    ),
-    ("__transaction_state", "the state of all transactions"),
-    ("__share_group_state", "the progress of all share groups"),
-    (
-        "__remote_log_metadata",
-        "the locations of all records in tiered storage",
-    ),
-];
-const UNKNOWN_TOPIC: [&str; 2] = ["UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID"];
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -57,16 +41,8 @@ pub(crate) enum Command {
     Create(Create),
     /// Add partitions to a topic, or change its replication factor.
     Alter(Alter),
-    /// Delete a topic.
-    Delete {
-        #[command(flatten)]
-        write: Write,
-        /// Do not fail if the topic does not exist.
-        #[arg(long)]
-        if_exists: bool,
-        #[command(flatten)]
-        checks: checks::Flags,
-    },
+    /// Delete a topic and all its records.
+    Delete(Delete),
 }
 
 #[derive(clap::Args)]
@@ -117,17 +93,8 @@ impl Command {
             }
             Self::Get { name } => show::get(&connection, &name, format).await,
             Self::Create(args) => create(connection, args, format).await,
-            Self::Alter(alter) => alter.run(&connection, format).await,
-            Self::Delete {
-                write,
-                if_exists,
-                checks,
-            } => {
-                checks
-                    .confirm(&deletion_checks(&connection, &write.name).await?)
-                    .await?;
-                delete(connection, write, if_exists, format).await
-            }
+            Self::Alter(alter) => Box::pin(alter.run(&connection, format)).await,
+            Self::Delete(delete) => delete.run(connection, format).await,
         }
     }
 }
@@ -203,51 +170,6 @@ async fn cluster_defaults(connection: &Connection) -> anyhow::Result<(u32, u32)>
     };
     let counts = count("num.partitions").zip(count("default.replication.factor"));
     counts.context("only a Kafka cluster has defaults; pass --partitions and --replication-factor")
-}
-
-/// Warns about one of Kafka's internal topics. `topic` is a name or an ID.
-async fn deletion_checks(connection: &Connection, topic: &str) -> anyhow::Result<Vec<String>> {
-    let internal = |name: &str| INTERNAL_TOPICS.into_iter().find(|(it, _)| *it == name);
-    if internal(topic).is_none() && !topic.starts_with("id:") {
-        return Ok(Vec::new());
-    }
-    let name = match latest(connection, topic).await {
-        // The deletion reports this, or repeats the response for its idempotency key.
-        Err(error) if UNKNOWN_TOPIC.iter().any(|code| has_code(&error, code)) => {
-            return Ok(Vec::new());
-        }
-        found => found?.topic_name,
-    };
-    let check = |(_, loss): (&str, &str)| {
-        format!("{name} is one of Kafka's internal topics, and deleting it loses {loss}")
-    };
-    Ok(internal(&name).into_iter().map(check).collect())
-}
-
-async fn delete(
-    connection: Connection,
-    write: Write,
-    if_exists: bool,
-    format: Format,
-) -> anyhow::Result<()> {
-    let name = write.name;
-    let (deleted, done) = match connection
-        .client
-        .with_key(write.idempotency_key)
-        .delete_topic(&name)
-        .await
-    {
-        Ok(_) => (true, "deleted"),
-        Err(error) if if_exists && UNKNOWN_TOPIC.iter().any(|code| is(&error, code)) => {
-            (false, "does not exist")
-        }
-        Err(error) => return Err(failed_write(error, &name)),
-    };
-    format.one(
-        &json!({"topicName": name, "deleted": deleted}),
-        &name,
-        || line(&format!("topic {name} {done}")),
-    )
 }
 
 fn is(error: &ClientError, code: &str) -> bool {

@@ -30,7 +30,7 @@ pub(crate) struct PlanFlags {
     #[arg(long, value_name = "DURATION", value_parser = units::duration)]
     pub(super) max_wait: Option<Duration>,
     #[command(flatten)]
-    pub(super) checks: checks::Flags,
+    pub(crate) checks: checks::Flags,
 }
 
 /// The options of every command that copies replicas.

@@ -8,7 +8,8 @@ use dmq_api::rest::brokers::{
     BrokerFeaturesBody, BrokerResponse, HeartbeatRequest, HeartbeatResponse, ListenerBody,
     PlainHeartbeatResponse, ProducerIdsRequest, ProducerIdsResponse, RegisterBrokerRequest,
 };
-use dmq_api::rest::query::{ReadQuery, WriteQuery};
+use dmq_api::rest::query::{Ack, ReadQuery, UnregisterBrokerQuery, WriteQuery};
+use dmq_api::status::Code;
 use dmq_metadata::{
     AllocateProducerIds, BrokerEpoch, BrokerFeatures, BrokerId, BrokerIncarnation, ClusterId,
     Command, FeatureLevel, FlagName, Host, Image, Listener, ListenerName, LogIndex,
@@ -22,10 +23,10 @@ use serde::Deserialize;
 use utoipa_axum::routes;
 
 use super::convert;
-use super::submit::submit;
+use super::submit::{linearizable, submit};
 use crate::auth::Caller;
 use crate::error::{ApiError, required};
-use crate::extract::{Json, NoBody, Path, Read, Write};
+use crate::extract::{Json, NoBody, Path, Read, Write, WriteParams};
 use crate::http::respond;
 use crate::openapi::{IdempotencyKey, ReadErrors, ValidationFailed, WriteErrors};
 use crate::state::{App, Routes};
@@ -225,13 +226,14 @@ fn unknown_broker(id: u32) -> ApiError {
 
 /// Permanently unregisters a broker.
 ///
-/// Its partitions fail over to their other replicas.
+/// Its partitions fail over to their other replicas. A live broker that has replicas needs `force`.
 #[utoipa::path(
     delete, path = BROKER, tag = "brokers", operation_id = "unregisterBroker",
-    params(BrokerPath, WriteQuery, IdempotencyKey),
+    params(BrokerPath, UnregisterBrokerQuery, IdempotencyKey),
     responses(
         (status = 204, description = "Unregistered"),
         (status = 404, description = "No such broker"),
+        (status = 409, description = "The broker is not fenced and has replicas, and `force` is not set"),
         (status = 422, description = "The cluster's feature level is below 3"),
         WriteErrors,
     )
@@ -239,14 +241,39 @@ fn unknown_broker(id: u32) -> ApiError {
 pub(super) async fn unregister_broker(
     State(app): State<App>,
     Path(path): Path<BrokerPath>,
-    write: Write<WriteQuery, NoBody>,
+    write: Write<UnregisterBrokerQuery, NoBody>,
 ) -> Result<Response, ApiError> {
     let NoBody {} = write.body;
-    let command = Command::UnregisterBroker(UnregisterBroker {
-        broker_id: BrokerId(path.id),
-    });
-    let done = submit(&app, write.command(command)?).await?;
-    Ok(respond::deleted(&done))
+    let broker_id = BrokerId(path.id);
+    let request = write.command(Command::UnregisterBroker(UnregisterBroker { broker_id }))?;
+    // The command itself has no such rule, because Kafka's `UnregisterBroker` has none.
+    if write.query.force != Some(true) && is_in_use(&app.handle.view().image, broker_id) {
+        // This node may not have applied the end of a drain yet.
+        let view = app.handle.read(linearizable(&request)).await?;
+        if is_in_use(&view.image, broker_id) {
+            let rule = format!(
+                "broker {broker_id} is live and has replicas; move them and stop the broker first, \
+                 or pass force=true"
+            );
+            let error = ApiError::of_field(Code::Conflict, "force", "false", &rule);
+            return Err(error.at(view.last.index, view.last.term));
+        }
+    }
+    Ok(respond::deleted(&submit(&app, request).await?))
+}
+
+fn is_in_use(image: &Image, id: BrokerId) -> bool {
+    image.broker(id).is_some_and(|broker| !broker.fenced) && image.has_replicas_on(id)
+}
+
+impl WriteParams for UnregisterBrokerQuery {
+    fn ack(&self) -> Option<Ack> {
+        self.ack
+    }
+
+    fn timeout_ms(&self) -> Option<u64> {
+        self.timeout_ms
+    }
 }
 
 /// Accepts a heartbeat. The response describes the broker after the heartbeat has taken effect.

@@ -74,7 +74,7 @@ async fn load_counts_only_copies_and_lists_unregistered_brokers() {
     let server = cluster().await;
     assert_eq!(load(&server, "replicas").await, json!([3, 3, 0]));
     assert_eq!(load(&server, "onlyCopies").await, json!([1, 1, 0]));
-    expect(&server, "DELETE", "/brokers/2", &json!({})).await;
+    expect(&server, "DELETE", "/brokers/2?force=true", &json!({})).await;
     for (field, expected) in [
         ("id", json!([1, 2, 3])),
         ("registered", json!([true, false, true])),
@@ -137,7 +137,7 @@ async fn plan_moves_only_the_listed_topics_and_avoids_cordoned_brokers() {
 #[tokio::test]
 async fn drain_of_an_unregistered_broker_reports_partitions_without_a_leader() {
     let server = cluster().await;
-    expect(&server, "DELETE", "/brokers/2", &json!({})).await;
+    expect(&server, "DELETE", "/brokers/2?force=true", &json!({})).await;
     let drain = plan(&server, &json!({"goal": "DRAIN", "brokers": [2]})).await;
     assert_eq!(moved(&drain), "b:0 b:1");
     assert_eq!((drain.skipped, drain.warnings.len()), (1, 1));
