@@ -415,6 +415,27 @@ quorum:
 
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
+fn topic_policies_reach_the_quorum_and_restart_no_broker() {
+    let parts = |values: Value| {
+        let all = objects(&rendered(&values).unwrap());
+        let spec =
+            |kind: &str| &all.values().find(|object| object["kind"] == kind).unwrap()["spec"];
+        let policies = spec("DmqMetadataCluster")["topicPolicies"].clone();
+        (policies, spec("StatefulSet")["template"].clone())
+    };
+    let (absent, pod) = parts(json!({}));
+    assert_eq!(absent, Value::Null);
+    let policy = json!({"pattern": "*", "minRetentionMs": 31_536_000_000_u64, "protected": false});
+    for policies in [json!([]), json!([policy])] {
+        let values = json!({"quorum": {"topicPolicies": policies}});
+        assert_eq!(parts(values), (policies, pod.clone()));
+    }
+    let misspelt = json!({"quorum": {"topicPolicies": [{"pattern": "*", "protect": true}]}});
+    assert!(rendered(&misspelt).is_err());
+}
+
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
 fn list_of_quorum_fields_is_up_to_date() {
     fn collect(path: &str, schema: &Value, lines: &mut BTreeMap<String, String>) {
         let schema = schema.get("items").unwrap_or(schema);

@@ -1,5 +1,5 @@
 # Generated from the CRD by `cargo xtask fix`: do not edit.
-quorum: [auth, backup, bootstrap, brokerRevision, clusterDomain, clusterId, compat, config, deletionProtection, hibernate, image, insecure, kafka, monitoring, networkPolicy, pod, podDisruptionBudget, raft, recovery, replicas, service, storage, store, suspend, tls, updateStrategy, version]
+quorum: [auth, backup, bootstrap, brokerRevision, clusterDomain, clusterId, compat, config, deletionProtection, hibernate, image, insecure, kafka, monitoring, networkPolicy, pod, podDisruptionBudget, raft, recovery, replicas, service, storage, store, suspend, tls, topicPolicies, updateStrategy, version]
 quorum.auth: [required, tokens, usersSecretRef]
 quorum.auth.usersSecretRef: [name]
 quorum.backup: [destination, retention, schedule]
@@ -136,5 +136,6 @@ quorum.tls.clients.secretRef: [name]
 quorum.tls.peers: [authorityDays, certificateDays, commonName, issuerRef, keyType, mode, secretRef]
 quorum.tls.peers.issuerRef: [group, kind, name]
 quorum.tls.peers.secretRef: [name]
+quorum.topicPolicies: [maxPartitions, minInsyncReplicas, minReplicas, minRetentionMs, pattern, protected]
 quorum.updateStrategy: [featureLevel, maintenanceWindow, minReadySeconds, pauseOnFailure, progressDeadlineSeconds, type]
 quorum.updateStrategy.maintenanceWindow: [durationMinutes, schedule]

@@ -25,6 +25,7 @@ use crate::status::DmqMetadataClusterStatus;
 use crate::storage::Storage;
 use crate::store::Store;
 use crate::tls::{Certificates, ClientTls, Port, Tls};
+use crate::topic_policy::{self, TopicPolicy};
 
 /// A DMQ metadata quorum: 1, 3, 5 or 7 nodes that use Raft to elect a controller and store the
 /// metadata of a DMQ cluster.
@@ -187,6 +188,12 @@ pub struct DmqMetadataClusterSpec {
     /// `<name>-kafka`. Adding this field triggers a rolling restart, and it cannot be removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kafka: Option<Kafka>,
+    /// Rules that every change to a topic must obey, at most 100. If set, even to `[]`, the operator
+    /// removes all other policies. If omitted, it leaves the quorum's policies alone. Requires
+    /// feature level 11. Changes take effect without a restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 100))]
+    pub topic_policies: Option<Vec<TopicPolicy>>,
 }
 
 fn rules(schema: &mut Schema) {
@@ -235,6 +242,7 @@ fn rules(schema: &mut Schema) {
          addresses",
     );
     kafka::spec_rules(schema);
+    topic_policy::spec_rules(schema);
 }
 
 impl Default for DmqMetadataClusterSpec {
@@ -266,6 +274,7 @@ impl Default for DmqMetadataClusterSpec {
             auth: None,
             compat: None,
             kafka: None,
+            topic_policies: None,
         }
     }
 }

@@ -35,6 +35,7 @@ mod storage;
 mod store;
 mod tls;
 pub mod topic;
+mod topic_policy;
 mod upgrade;
 pub mod user;
 
@@ -62,5 +63,6 @@ pub use self::tls::{
     CertificateSource, Certificates, ClientTls, IssuerRef, KeyType, Port, Tls, TlsPort,
 };
 pub use self::topic::{DmqTopic, DmqTopicSpec, DmqTopicStatus};
+pub use self::topic_policy::TopicPolicy;
 pub use self::upgrade::{FeatureLevelRaise, MaintenanceWindow, UpdateType};
 pub use self::user::{DmqUser, DmqUserSpec, DmqUserStatus};

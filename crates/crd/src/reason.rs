@@ -65,6 +65,9 @@ reasons! {
         /// The running version, or the move to the requested one, is not supported. Follow the
         /// instructions in the message.
         UpgradeRejected,
+        /// `spec.topicPolicies` needs newer nodes or a higher feature level. Follow the instructions
+        /// in the message.
+        TopicPoliciesUnsupported,
         /// One pod has been updated and the rest await approval. Run the command in the message, or
         /// revert the change.
         ApprovalRequired,
@@ -232,6 +235,8 @@ reasons! {
         TransferringLeadership,
         /// The operator is raising the feature level.
         RaisingFeatureLevel,
+        /// `spec.topicPolicies` is not in force yet.
+        TopicPoliciesPending,
         /// No updated follower is ready to take over leadership yet.
         NoSuccessor,
         /// One more failure would make the quorum unavailable.
@@ -265,6 +270,8 @@ reasons! {
         RollingUpdateCompleted,
         /// The operator raised the feature level.
         FeatureLevelRaised,
+        /// The operator changed the topic policies to match the spec.
+        TopicPoliciesChanged,
         /// The operator started recovering the quorum from one survivor.
         RecoveryStarted,
         /// The survivor is now the leader, and the other members are rejoining.

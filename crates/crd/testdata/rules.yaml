@@ -483,3 +483,26 @@
   old: {kafka: {superUsers: ["User:a"]}}
   bad: [{kafka: {}}, {kafka: {superUsers: []}}]
   good: [{kafka: {superUsers: ["User:b"]}}, {kafka: {allowEveryoneIfNoAclFound: true}}]
+
+# --- topic policies
+- at: spec.topicPolicies[0].pattern
+  says: "pattern must be a topic's name, or a prefix followed by one *"
+  bad:
+    - {topicPolicies: [{pattern: "*-prod", protected: true}]}
+    - {topicPolicies: [{pattern: "prod-**", protected: true}]}
+    - {topicPolicies: [{pattern: "a b", protected: true}]}
+    - {topicPolicies: [{pattern: ".*", protected: true}]}
+    - {topicPolicies: [{pattern: "..", protected: true}]}
+    - {topicPolicies: [{pattern: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, protected: true}]}
+  good:
+    - {topicPolicies: [{pattern: "*", minReplicas: 3}, {pattern: "prod.*", protected: true}, {pattern: __consumer_offsets, protected: false}]}
+    - {topicPolicies: [{pattern: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa*", protected: true}]}
+- at: spec.topicPolicies[0]
+  says: "a policy must set at least one field besides pattern"
+  bad: [{topicPolicies: [{pattern: orders}]}]
+  good:
+    - {topicPolicies: [{pattern: a, minInsyncReplicas: 2}, {pattern: b, minRetentionMs: 31536000000}, {pattern: c, maxPartitions: 1}]}
+- at: spec.topicPolicies
+  says: "topicPolicies must not list a pattern more than once"
+  bad: [{topicPolicies: [{pattern: a, minReplicas: 3}, {pattern: a, protected: true}]}]
+  good: [{topicPolicies: []}, {topicPolicies: [{pattern: a, minReplicas: 3}, {pattern: "a*", protected: true}]}]

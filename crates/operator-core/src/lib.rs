@@ -5,6 +5,7 @@
 //! owned resources) and [`report`] (status and events). [`schedule`] evaluates cron expressions,
 //! and [`quiescence`] decides whether a quorum is at rest. [`broker_gate`] and [`brokers`]
 //! cover the pods of Kafka brokers, and [`entities`] their topics and users.
+//! [`topic_policies`] compares the spec's policies with the quorum's.
 
 pub mod broker_gate;
 pub mod brokers;
@@ -16,4 +17,5 @@ pub mod quiescence;
 pub mod report;
 pub mod schedule;
 pub mod settings;
+pub mod topic_policies;
 mod version;

@@ -6,11 +6,11 @@
 //!
 //! The steps run in this order: deletion, `suspend`, the controller label, [`endpoints`], the
 //! running operation, [`secrets`], problems that block every change ([`blocking_problems`]),
-//! [`hibernate`], identity (with [`restore`]), owned resources, [`addresses`], [`recover`],
-//! [`lost_data`], [`bootstrap`], [`no_leader`], [`drain`], [`replace`] (with [`unusable_data`]),
-//! [`rolling_update`] (with [`restart_checks`], [`order`] and [`leadership_transfer`]), [`scale`],
-//! [`spread`], [`volumes`]. While `suspend` is set, the operator only observes and reports; it does
-//! not even move the label.
+//! [`hibernate`], identity (with [`restore`]), owned resources, [`addresses`], [`topic_policies`],
+//! [`recover`], [`lost_data`], [`bootstrap`], [`no_leader`], [`drain`], [`replace`] (with
+//! [`unusable_data`]), [`rolling_update`] (with [`restart_checks`], [`order`] and
+//! [`leadership_transfer`]), [`scale`], [`spread`], [`volumes`]. While `suspend` is set, the operator
+//! only observes and reports; it does not even move the label.
 
 mod addresses;
 mod approval;
@@ -47,6 +47,7 @@ mod security_mode;
 mod spread;
 #[cfg(test)]
 mod tests;
+mod topic_policies;
 mod types;
 mod unusable_data;
 mod upgrade;
@@ -123,6 +124,7 @@ fn next_steps(observed: &Observed) -> Plan {
     restore::clean_up(&view, &mut plan);
     owned_resources::apply(&view, &mut plan);
     addresses::notify_pods(&view, &mut plan);
+    topic_policies::apply(observed, &mut plan);
     let (stage, requeue) = if let Some(next) = recover::advance(&view, &mut plan) {
         next
     } else if let Some(next) = recover::begin_rebuild(&view, &running, &mut plan) {
@@ -139,6 +141,7 @@ fn next_steps(observed: &Observed) -> Plan {
     };
     let requeue = volumes::grow(&view, &mut plan, requeue);
     secrets::report(&view, &mut plan);
+    topic_policies::report(observed, stage, &mut plan);
     // The next operation may start only after a reconcile has seen this one removed.
     let requeue = match running {
         RunningOperation::Ended(_) => Requeue::Now,

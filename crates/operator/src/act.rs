@@ -1,5 +1,5 @@
 //! Executes a plan one action at a time. The first failure aborts the reconcile, unless the action
-//! only writes a Secret, marks a pod as not Ready or applies the retention policy.
+//! only writes a Secret, marks a pod as not Ready, or applies the retention or topic policies.
 //!
 //! Start with [`Actor`]. The submodules are `apply` (owned resources), `configs` (old config
 //! versions), `create` (create-once resources), `pods` (labels and deletion), `secrets`, `task`,
@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use dmq_crd::names::annotation;
 use dmq_crd::status::Operation;
+use dmq_operator_core::topic_policies::patterns;
 use kube::api::{DeleteParams, PatchParams, PostParams, Preconditions};
 
 use crate::context::Context;
@@ -109,11 +110,8 @@ impl<'a> Actor<'a> {
             Action::ChangeMembers {
                 controller,
                 change,
-                expected_index,
-            } => {
-                self.change_members(*controller, change, *expected_index)
-                    .await
-            }
+                expected_index: index,
+            } => self.change_members(*controller, change, *index).await,
             Action::RefreshAddresses { pods, value } => {
                 self.annotate_pods(pods, annotation::ADDRESSES, value).await
             }
@@ -158,6 +156,7 @@ impl<'a> Actor<'a> {
             Action::RaiseFeatureLevel { controller, level } => {
                 self.raise_feature_level(*controller, *level).await
             }
+            Action::AlterTopicPolicies(request) => self.alter_topic_policies(request).await,
             Action::DeletePod {
                 pod,
                 uid,
@@ -202,7 +201,10 @@ impl<'a> Actor<'a> {
 fn is_independent(action: &Action) -> bool {
     matches!(
         action,
-        Action::ChangeSecret(_) | Action::MarkUnready { .. } | Action::ApplyRetention
+        Action::ChangeSecret(_)
+            | Action::MarkUnready { .. }
+            | Action::ApplyRetention
+            | Action::AlterTopicPolicies(_)
     )
 }
 
@@ -272,6 +274,7 @@ fn described(action: &Action) -> (&'static str, String) {
             ("Transfer", format!("from pod {from} to node {target}"))
         }
         Action::RaiseFeatureLevel { level, .. } => ("RaiseFeatureLevel", format!("to {level}")),
+        Action::AlterTopicPolicies(request) => ("AlterTopicPolicies", patterns(request)),
         Action::DeletePod { pod, reason, .. } => ("DeletePod", format!("{pod}: {reason}")),
     }
 }

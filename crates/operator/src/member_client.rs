@@ -14,6 +14,9 @@ use dmq_api::rest::controller::ControllerResponse;
 use dmq_api::rest::features::{FeaturesResponse, SetFeaturesRequest};
 use dmq_api::rest::membership::{ObserverRequest, VotersRequest};
 use dmq_api::rest::plans::LoadResponse;
+use dmq_api::rest::policies::{
+    AlterTopicPoliciesRequest, AlterTopicPoliciesResponse, TopicPolicyList,
+};
 use dmq_api::rest::quorum::{
     InitializeRequest, PostRestartResponse, PreRestartResponse, QuorumResponse, TransferRequest,
     TransferResponse, VoterBody,
@@ -42,6 +45,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const CLUSTER_CONFIGS: &str = "/configs/brokers/default";
+pub(crate) const TOPIC_POLICIES: &str = "/topic-policies";
 
 /// Queries nodes over a shared connection pool.
 #[derive(Debug)]
@@ -174,6 +178,11 @@ impl MemberClient {
         self.ask(url, "/load").await
     }
 
+    /// Makes the node scan all topics for violations, so call it only if the policies are needed.
+    pub async fn topic_policies(&self, url: &str) -> Result<TopicPolicyList, RequestError> {
+        self.ask(url, TOPIC_POLICIES).await
+    }
+
     pub async fn cluster_configs(&self, url: &str) -> Result<ConfigsResponse, RequestError> {
         self.ask(url, CLUSTER_CONFIGS).await
     }
@@ -291,6 +300,17 @@ pub async fn raise_feature_level(client: Client, level: u32) -> Result<(), Clien
     };
     let client = client.with_deadline(WRITE_TIMEOUT);
     client.set_features(&request).await.map(|_| ())
+}
+
+/// Changes the topic policies, and returns whether any has changed.
+pub async fn alter_topic_policies(
+    client: Client,
+    request: &AlterTopicPoliciesRequest,
+) -> Result<bool, ClientError> {
+    let client = client.with_deadline(WRITE_TIMEOUT);
+    let response = client.write(Method::PATCH, TOPIC_POLICIES, Some(request));
+    let response: AlterTopicPoliciesResponse = response.await?.body;
+    Ok(response.changed > 0)
 }
 
 /// Transfers leadership to `target`. `client` must try the controller first.

@@ -142,6 +142,7 @@ pub async fn observe(
     let options = QueryOptions {
         cluster_id: has_identity.then_some(&*cluster_id),
         may_restart: may_restart(&observation.state),
+        needs_policies: cluster.spec.topic_policies.is_some(),
     };
     let k8s_nodes = k8s_nodes::wanted(&observation.state);
     let has_begun = observation.state.identity != CreateOnce::Absent

@@ -29,9 +29,9 @@ fn schema_of(definition: &Value) -> Value {
 
 /// `kubectl apply` stores a copy of the CRD in an annotation, which is limited to 262,144 bytes.
 #[test]
-fn crd_is_smaller_than_100_kib() {
+fn crd_is_smaller_than_110_kib() {
     let bytes = json_of_definition().to_string().len();
-    assert!(bytes < 100 * 1024, "{bytes}");
+    assert!(bytes < 110 * 1024, "{bytes}");
 }
 
 #[test]

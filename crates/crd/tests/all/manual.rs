@@ -85,7 +85,7 @@ fn add(root: &Value, schema: &Value, path: &str, listed: &Value, table: &mut Str
         if !OF_KUBERNETES.contains(&name.as_str()) && !is_described {
             add(root, field, &format!("{path}."), shared, table);
         }
-        if name == "acls" {
+        if name == "acls" || name == "topicPolicies" {
             add(root, &field["items"], &format!("{path}[]."), shared, table);
         }
     }

@@ -116,3 +116,15 @@ fn too_few_brokers_stall_a_topic_only_once_all_are_ready() {
         Progress::Stalled
     );
 }
+
+#[test]
+fn policy_violation_stalls_a_change_or_a_deletion() {
+    let problem = Problem::new(Code::PolicyViolation, "topic policy 'a*' forbids it");
+    let change = Verdict::of_problem(&problem, &cluster());
+    let deletion = super::topics::protected(&problem);
+    for verdict in [&change, &deletion] {
+        assert_eq!(verdict.progress, Progress::Stalled);
+        assert!(verdict.message.contains("topic policy 'a*' forbids it"));
+    }
+    assert!(deletion.message.contains("deletionPolicy to Retain"));
+}

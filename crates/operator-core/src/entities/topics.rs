@@ -1,6 +1,7 @@
 //! Compares a `DmqTopic` with its topic.
 
 mod configs;
+mod protection;
 mod replicas;
 mod state;
 
@@ -9,6 +10,7 @@ use dmq_api::rest::topics::CreateTopicRequest;
 use dmq_crd::{DmqTopic, DmqTopicStatus, Retention};
 
 pub(super) use self::configs::{MIN_ISR, THROTTLE_LISTS};
+pub use self::protection::{protected, reported_protection};
 pub use self::replicas::{ReplicasStep, job_request, progress, record_job};
 pub use self::state::{Topic, Topics};
 use super::{Entity, Verdict, reason};

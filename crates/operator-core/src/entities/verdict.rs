@@ -20,6 +20,7 @@ pub mod reason {
     pub const WAITING_FOR_SECRET: &str = "WaitingForSecret";
     pub const CHANGING_REPLICAS: &str = "ChangingReplicas";
     pub const DELETING: &str = "Deleting";
+    pub const PROTECTED: &str = "Protected";
     pub const REJECTED: &str = "Rejected";
     pub const NOT_ALLOWED: &str = "NotAllowed";
     pub const NO_AUTHORIZER: &str = "NoAuthorizer";

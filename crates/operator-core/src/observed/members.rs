@@ -6,6 +6,7 @@ use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::features::FeaturesResponse;
+use dmq_api::rest::policies::TopicPolicy;
 use dmq_api::rest::quorum::{
     MemberResponse, PostRestartResponse, PreRestartResponse, QuorumResponse,
 };
@@ -45,6 +46,8 @@ pub struct Leader {
     pub brokers: Option<BrokerHealth>,
     /// The leader's response to `GET /health`, if it responded.
     pub health: Option<ClusterHealth>,
+    /// The leader's topic policies, if the spec has `topicPolicies` and the leader responded.
+    pub topic_policies: Option<Vec<TopicPolicy>>,
     /// The leader's response to `GET /quorum/probe/pre-restart` for each voter, by node ID.
     pub pre_restart: BTreeMap<u32, PreRestartResponse>,
 }

@@ -5,6 +5,7 @@ use dmq_crd::names;
 use super::types::{Action, MemberChange, Plan, Report, Stage};
 use super::voters::voter_count;
 use crate::observed::Observed;
+use crate::topic_policies::patterns;
 
 /// Replaces the plan's actions with a description for the `Paused` condition.
 pub(super) fn describe(observed: &Observed, plan: Plan) -> Plan {
@@ -107,6 +108,7 @@ fn step(observed: &Observed, action: &Action) -> Option<String> {
             format!("delete {}, including all data", claims.join(", "))
         }
         Action::RaiseFeatureLevel { level, .. } => format!("raise the feature level to {level}"),
+        Action::AlterTopicPolicies(edit) => format!("change the topic policies {}", patterns(edit)),
     })
 }
 

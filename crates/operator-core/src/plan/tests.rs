@@ -27,6 +27,7 @@ mod rolling_updates;
 mod scaling;
 mod securing;
 mod table_of_operations;
+mod topic_policies;
 mod upgrades;
 mod volumes;
 mod walk;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use dmq_api::rest::policies::AlterTopicPoliciesRequest;
 use dmq_crd::status::{Operation, Replacement};
 use dmq_crd::{BackupFile, TlsPort, TokenRole};
 
@@ -126,6 +127,8 @@ pub enum Action {
         controller: i32,
         level: u32,
     },
+    /// Send `PATCH /topic-policies` to the controller.
+    AlterTopicPolicies(AlterTopicPoliciesRequest),
     /// Delete these PVCs and their data, in order (disruptive). Their nodes are not members.
     DeleteClaims { claims: Vec<String> },
     /// Request a new size for a PVC.

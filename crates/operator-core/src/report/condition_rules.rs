@@ -9,6 +9,7 @@ use super::pod_problems::{pods_not_ready, stalled};
 use super::text::{sentences, tidy};
 use crate::observed::CreateOnce;
 use crate::plan::Stage;
+use crate::topic_policies;
 
 /// The message that conditions share while the quorum is hibernating.
 const HIBERNATED: &str = "spec.hibernate is set, so the operator stops all nodes and keeps their volumes. Set it to \
@@ -94,7 +95,8 @@ fn obstacle(inputs: &Inputs<'_>) -> Option<(Reason, String)> {
     if !inputs.counts().is_some_and(Counts::all_healthy) {
         return Some((Reason::MembersUnhealthy, unhealthy_voters(inputs)));
     }
-    let progress = inputs.plan.report.progress.clone()?;
+    let progress = inputs.plan.report.progress.clone();
+    let progress = progress.or_else(|| topic_policies::pending(inputs.observed))?;
     Some((progress.reason, progress.message))
 }
 
@@ -163,7 +165,8 @@ fn without_leader(inputs: &Inputs<'_>, type_: &'static str) -> Verdict {
     Verdict::new(type_, "False", reason, &message)
 }
 
-/// Evaluates `UpToDate`: whether every pod is on the latest revision.
+/// Evaluates `UpToDate`: whether every pod is on the latest revision, and the topic policies are in
+/// force.
 pub(super) fn up_to_date(inputs: &Inputs<'_>) -> Verdict {
     let not = |reason: Reason, message: &str| {
         Verdict::new(condition::UP_TO_DATE, "False", reason, message)
@@ -187,6 +190,9 @@ pub(super) fn up_to_date(inputs: &Inputs<'_>) -> Verdict {
     if pods == 0 {
         let why = format!("No pods are running. {}", pods_not_ready(inputs));
         return not(Reason::PodsNotReady, &why);
+    }
+    if let Some(policies) = topic_policies::pending(inputs.observed) {
+        return not(policies.reason, &policies.message);
     }
     let revision = inputs.target_revision().unwrap_or_default();
     let other_version = inputs.target_version().map_or(String::new(), |wanted| {

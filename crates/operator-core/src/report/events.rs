@@ -1,15 +1,18 @@
 //! Derives Kubernetes events from status changes and completed actions, one event per change.
 
+mod actions;
+
 use dmq_crd::DmqMetadataClusterStatus as Status;
 use dmq_crd::condition::{
     BROKERS_SERVED, CERTIFICATES_VALID, PROJECTION_HEALTHY, QUORUM_HEALTHY, SPREAD, STALLED,
     UP_TO_DATE,
 };
-use dmq_crd::status::{Operation, OperationType, Phase};
+use dmq_crd::status::{OperationType, Phase};
 use dmq_crd::{Reason, names};
 
+use self::actions::{is_replacing, of_action, of_members, of_recovery};
 use super::text;
-use crate::plan::{Action, MemberChange, Plan, REBUILD_REASON, SecretChange, Stage, voter_count};
+use crate::plan::{Action, Plan, SecretChange, Stage};
 
 /// Maximum length of an event note in bytes, slightly below the API server's limit.
 pub const NOTE_MAX: usize = 1_000;
@@ -89,126 +92,6 @@ pub fn events(
     notes
 }
 
-fn of_action(name: &str, action: &Action) -> Option<EventNote> {
-    match action {
-        Action::DeletePod { pod, reason, .. } => {
-            let note = format!("Restarting pod {pod}: {reason}");
-            Some(EventNote::normal(Reason::PodRestarted, &note).about(pod))
-        }
-        Action::Transfer { from, target, .. } => {
-            let from = names::pod(name, *from);
-            let to = names::pod(name, names::ordinal(*target));
-            let note = format!("Transferred leadership from {from} to {to}");
-            Some(EventNote::normal(Reason::LeadershipTransferred, &note).about(&to))
-        }
-        Action::ScaleStatefulSet { replicas: 0 } => {
-            let note = "Stopping the last node; all data is retained on the volumes";
-            Some(EventNote::normal(Reason::Hibernated, note))
-        }
-        Action::GrowClaim { claim, size, .. } => {
-            let note = format!("Requested expansion of PVC {claim} to {size}");
-            Some(EventNote::normal(Reason::GrowingVolume, &note))
-        }
-        Action::DeleteStatefulSet { .. } => {
-            let note = "Deleted the StatefulSet, leaving its pods running, to recreate it with the new \
-                 volume size";
-            Some(EventNote::normal(Reason::GrowingVolume, note))
-        }
-        Action::RaiseFeatureLevel { level, .. } => {
-            let note = format!(
-                "Raised the feature level to {level}; releases that do not support this level \
-                 can no longer read the data"
-            );
-            Some(EventNote::normal(Reason::FeatureLevelRaised, &note))
-        }
-        Action::Initialize {
-            cluster_id, voters, ..
-        } => {
-            let voters = voter_count(voters.len());
-            let note =
-                format!("Bootstrapped the quorum for DMQ cluster {cluster_id} with {voters}");
-            Some(EventNote::normal(Reason::ClusterBootstrapped, &note))
-        }
-        _ => None,
-    }
-}
-
-/// Returns the event for the start or end of a recovery.
-fn of_recovery(name: &str, action: &Action) -> Option<EventNote> {
-    match action {
-        Action::BeginOperation(Operation {
-            type_: OperationType::Recover,
-            pod_name,
-            reason,
-            ..
-        }) => {
-            let cause = if reason == REBUILD_REASON {
-                "The state was rebuilt from the brokers"
-            } else {
-                "The quorum lost its majority"
-            };
-            let note = format!("{cause}. Stopping all pods to recover from the data on {pod_name}");
-            Some(EventNote::warning(Reason::RecoveryStarted, &note).about(pod_name))
-        }
-        Action::EndRecovery { survivor, .. } => {
-            let pod = names::pod(name, *survivor);
-            let note = format!(
-                "Recovered the quorum with {pod} as leader; the other members will rejoin with \
-                 empty volumes"
-            );
-            Some(EventNote::normal(Reason::RecoveryCompleted, &note).about(&pod))
-        }
-        _ => None,
-    }
-}
-
-/// Whether a member replacement is in progress, including one that this reconcile started.
-fn is_replacing(last: &Status, done: &[Action]) -> bool {
-    let begun = done.iter().rev().find_map(|action| match action {
-        Action::BeginOperation(operation) => Some(operation),
-        _ => None,
-    });
-    let operation = begun.or(last.operation.as_ref());
-    operation.is_some_and(|operation| operation.type_ == OperationType::Replace)
-}
-
-/// Returns one event for each member that was added, promoted or removed.
-fn of_members(name: &str, action: &Action, replaces: bool) -> Vec<EventNote> {
-    let note = |reason: &Reason, id: u32, what: &str| {
-        let pod = names::pod(name, names::ordinal(id));
-        EventNote::normal(reason.clone(), &format!("{pod} {what}")).about(&pod)
-    };
-    let Action::ChangeMembers { change, .. } = action else {
-        return Vec::new();
-    };
-    match change {
-        MemberChange::AddObserver(member) => {
-            let what =
-                "joined as an observer and will be promoted once all new members have caught up";
-            vec![note(&Reason::MemberAdded, member.id, what)]
-        }
-        MemberChange::RemoveObserver(id) => {
-            let what = "was removed from the quorum (it was not a voter)";
-            vec![note(&Reason::MemberRemoved, *id, what)]
-        }
-        MemberChange::Voters {
-            promoted, removed, ..
-        } => {
-            let (reason, what) = if replaces {
-                let what = "was replaced: it caught up on a new volume and is a voter again";
-                (Reason::MemberReplaced, what)
-            } else {
-                (Reason::MemberPromoted, "was promoted to voter")
-            };
-            let promoted = promoted.iter().map(|id| note(&reason, *id, what));
-            let what = "was removed from the quorum and is no longer a voter";
-            let removed = removed.iter();
-            let removed = removed.map(|id| note(&Reason::MemberRemoved, *id, what));
-            promoted.chain(removed).collect()
-        }
-    }
-}
-
 fn of_leader(last: &Status, next: &Status) -> Option<EventNote> {
     match (&last.leader, &next.leader) {
         (Some(old), None) => {
@@ -263,8 +146,11 @@ fn of_roll(last: &Status, next: &Status) -> Vec<EventNote> {
         let reason = Reason::from(before.reason.as_str());
         before.status == "False" && matches!(reason, Reason::RollingUpdate | Reason::RollPaused)
     });
-    let now = next.condition(UP_TO_DATE);
-    if was_rolling && now.is_some_and(|now| now.status == "True") {
+    // Topic policies may still wait for the feature level, which is raised afterwards.
+    let has_rolled = next.condition(UP_TO_DATE).is_some_and(|now| {
+        now.status == "True" || now.reason == Reason::TopicPoliciesPending.as_str()
+    });
+    if was_rolling && has_rolled {
         let revision = next.update_revision.as_deref().unwrap_or_default();
         let note = format!("All pods are on revision {revision}");
         notes.push(EventNote::normal(Reason::RollingUpdateCompleted, &note));

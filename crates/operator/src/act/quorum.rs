@@ -1,9 +1,10 @@
-//! Requests that modify the quorum: initialisation, membership changes, leadership transfers and
-//! feature level upgrades.
+//! Requests that modify the quorum: initialisation, membership changes, leadership transfers,
+//! feature level upgrades and topic policies.
 
 use std::time::Duration;
 
 use dmq_api::client::Client;
+use dmq_api::rest::policies::AlterTopicPoliciesRequest;
 
 use super::Actor;
 use crate::access::Token;
@@ -102,6 +103,18 @@ impl Actor<'_> {
         }
         raised.doing(format!("raising the feature level to {level}"))?;
         Ok(true)
+    }
+
+    pub(super) async fn alter_topic_policies(
+        &self,
+        request: &AlterTopicPoliciesRequest,
+    ) -> Result<bool, Error> {
+        let Some(leader) = &self.observation.state.leader else {
+            return Ok(false);
+        };
+        member_client::alter_topic_policies(self.admin(leader.ordinal())?, request)
+            .await
+            .doing("applying spec.topicPolicies")
     }
 
     /// Checks that the membership has not changed since planning, so that a pod or PVC that is

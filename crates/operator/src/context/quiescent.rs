@@ -115,6 +115,7 @@ impl LastObservation {
         let options = QueryOptions {
             cluster_id: None,
             may_restart: true,
+            needs_policies: self.observed.cluster.spec.topic_policies.is_some(),
         };
         let responses = query_all(&self.member_client, &self.targets, options).await;
         Observed {

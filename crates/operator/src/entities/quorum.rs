@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use dmq_api::client::{Client, ClientError};
+use dmq_api::problem::Problem;
 use dmq_api::rest::kafka::KafkaResponse;
 use dmq_crd::DmqMetadataCluster;
 use dmq_operator_core::entities::{self, Entity, Verdict, reason};
@@ -123,7 +124,11 @@ impl Writer<'_> {
 
     pub(super) fn verdict(&self, error: &ClientError) -> Verdict {
         let problem = error.problem();
-        problem.map_or_else(|| retry(error), |it| Verdict::of_problem(it, self.cluster))
+        problem.map_or_else(|| retry(error), |problem| self.rejection(problem))
+    }
+
+    pub(super) fn rejection(&self, problem: &Problem) -> Verdict {
+        Verdict::of_problem(problem, self.cluster)
     }
 }
 

@@ -34,7 +34,11 @@ fn cluster() -> Value {
 /// Runs a pass in which the quorum, if there is one, has no controller. Returns the requests.
 async fn pass<K: Reconcile>(resource: Value, quorum: Option<Value>) -> Vec<ApiRequest> {
     let response = resource.clone();
-    let api = Api::new(move |_| (200, response.clone()));
+    let api = Api::new(move |request| match request.path.rsplit('/').next() {
+        Some("serviceaccounts") => failure(409, "AlreadyExists"),
+        Some("meta") => (200, cluster()),
+        _ => (200, response.clone()),
+    });
     let (quorums, mut writer) = reflector::store();
     if let Some(quorum) = quorum {
         writer.apply_watcher_event(&Event::Apply(serde_json::from_value(quorum).unwrap()));
@@ -84,6 +88,21 @@ async fn deleted_topic_does_not_wait_for_ever() {
     ] {
         let sent = pass::<DmqTopic>(resource, Some(cluster())).await;
         assert_eq!(is_released(&sent), is_done, "{sent:?}");
+    }
+}
+
+#[tokio::test]
+async fn protected_topic_keeps_its_finalizer_and_reason_through_the_timeout_and_an_outage() {
+    for (policy, is_done) in [("Delete", false), ("Retain", true)] {
+        let mut resource = deleted(3_600, policy);
+        resource["status"]["conditions"] = json!([{
+            "type": "Stalled", "status": "True", "reason": "Protected", "message": "by 'a*'",
+            "lastTransitionTime": "2026-11-23T07:00:00Z",
+        }]);
+        let sent = pass::<DmqTopic>(resource, Some(cluster())).await;
+        assert_eq!(is_released(&sent), is_done, "{sent:?}");
+        let stalled = &sent.last().unwrap().body["status"]["conditions"][1];
+        assert!(is_done || stalled["message"] == "by 'a*'", "{sent:?}");
     }
 }
 

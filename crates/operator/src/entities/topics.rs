@@ -2,12 +2,19 @@
 
 use std::time::Duration;
 
+use dmq_api::problem::Problem;
+use dmq_api::rest::batch::{
+    BatchResponse, OperationBody, ReassignmentItem, TopicItem, TopicsBatchRequest,
+};
 use dmq_api::rest::configs::AlterConfigsResponse;
 use dmq_api::rest::jobs::{JobRequest, JobState, JobUpdate};
+use dmq_api::rest::policies::TopicPolicyList;
 use dmq_api::rest::topics::{CreatePartitionsRequest, TopicResponse};
+use dmq_api::status::Code;
 use dmq_crd::{DmqMetadataCluster, DmqTopic, DmqTopicStatus};
 use dmq_operator_core::entities::topics::{self, ReplicasStep, TopicPlan, TopicUpdate, Topics};
-use dmq_operator_core::entities::{Claim, Entity as _, Verdict, reason};
+use dmq_operator_core::entities::{Claim, Entity as _, Progress, Verdict, reason};
+use dmq_operator_core::topic_policies;
 use http::Method;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ServiceAccount;
@@ -19,12 +26,13 @@ use tokio::sync::Semaphore;
 use super::pass::Reconcile;
 use super::quorum::{Change, Quorum, Writer};
 use crate::error::{Error, ErrorContext as _};
+use crate::member_client::TOPIC_POLICIES;
 
 /// No job starts while the quorum has this many, which leaves room for those of people.
 const JOBS_MAX: usize = 10;
 /// Time for whatever deletes a topic's resource to delete the quorum's too.
 const DELETION_DELAY: Duration = Duration::from_secs(15);
-/// After this, a deleted resource goes and its topic stays.
+/// After this, a deleted resource goes and its topic stays, unless a policy protects the topic.
 const DELETION_TIMEOUT: Duration = Duration::from_mins(5);
 
 pub(super) struct State {
@@ -37,6 +45,7 @@ impl Reconcile for DmqTopic {
     type State = State;
 
     async fn read(quorum: &Quorum) -> Result<State, Error> {
+        check_policies(quorum).await?;
         let jobs = quorum
             .client
             .jobs()
@@ -99,40 +108,109 @@ impl Reconcile for DmqTopic {
         let Some(id) = self.status().and_then(|it| it.topic_id.as_ref()) else {
             return Ok(());
         };
-        let kept = |why: &str| {
-            let (namespace, topic) = (self.namespace(), self.topic_name());
-            tracing::warn!(
-                namespace,
-                topic,
-                why,
-                "keeping the topic of a deleted DmqTopic"
-            );
-            Ok(())
-        };
+        let protection = topics::reported_protection(self);
         if *claim != Claim::Sole {
-            return kept("another resource names it");
-        } else if age > DELETION_TIMEOUT {
-            return kept("it could not be deleted in time");
-        } else if age < DELETION_DELAY {
+            log_kept(self, "another resource names it");
+            return Ok(());
+        } else if age > DELETION_TIMEOUT && protection.is_none() {
+            log_kept(self, "it could not be deleted in time");
+            return Ok(());
+        } else if age < DELETION_DELAY && protection.is_none() {
             let message = "The topic is about to be deleted, with all its records";
             return Err(Verdict::reconciling(reason::DELETING, message));
         }
-        if !is_deletion_intended(self, kubernetes).await? {
-            return kept("its quorum or namespace is being deleted too, or its policy has changed");
-        }
-        let (quorum, state) = quorum?;
-        if state
-            .topics
-            .by_name
-            .get(self.topic_name())
-            .is_none_or(|it| it.id != *id)
-        {
-            return Ok(());
-        }
-        let (writer, topic) = (quorum.writer(self)?, format!("id:{id}"));
-        let deleted = writer.client.delete_topic(&topic).await;
-        deleted.map(drop).map_err(|error| writer.verdict(&error))
+        let deleted = delete(self, id, kubernetes, quorum).await;
+        // An outage must not erase the protection from the status, or the timeout would apply.
+        deleted.map_err(|verdict| match protection {
+            Some(protection) if verdict.progress != Progress::Stalled => protection,
+            _ => verdict,
+        })
     }
+}
+
+/// No topic may change ahead of the policies that the quorum's spec asks for.
+async fn check_policies(quorum: &Quorum) -> Result<(), Error> {
+    let wanted = quorum.cluster.spec.topic_policies.as_deref();
+    let Some(wanted) = wanted.filter(|policies| !policies.is_empty()) else {
+        return Ok(());
+    };
+    let current = match quorum.read::<TopicPolicyList>(TOPIC_POLICIES).await {
+        Ok(list) => list.policies,
+        // The nodes are too old to have any.
+        Err(Error::Node { source, .. })
+            if source
+                .problem()
+                .is_some_and(|problem| problem.status == 404) =>
+        {
+            Vec::new()
+        }
+        Err(error) => return Err(error),
+    };
+    if topic_policies::changes(wanted, &current).is_some() {
+        let why = "its spec.topicPolicies is not in force yet; see its status";
+        return Err(Error::Unusable(why.to_owned()));
+    }
+    Ok(())
+}
+
+async fn delete(
+    resource: &DmqTopic,
+    id: &str,
+    kubernetes: &Client,
+    quorum: Result<(&Quorum, &State), Verdict>,
+) -> Result<(), Verdict> {
+    if !is_deletion_intended(resource, kubernetes).await? {
+        let why = "its quorum or namespace is being deleted too, or its policy has changed";
+        log_kept(resource, why);
+        return Ok(());
+    }
+    let (quorum, state) = quorum?;
+    let topic = state.topics.by_name.get(resource.topic_name());
+    if topic.is_none_or(|topic| topic.id != id) {
+        return Ok(());
+    }
+    let writer = quorum.writer(resource)?;
+    let deletion = OperationBody {
+        delete_topic: Some(TopicItem {
+            topic_name: resource.topic_name().to_owned(),
+        }),
+        ..OperationBody::default()
+    };
+    if let Some(violation) = policy_violation(&writer, deletion).await? {
+        return Err(topics::protected(&violation));
+    }
+    let deleted = writer.client.delete_topic(&format!("id:{id}")).await;
+    deleted.map(drop).map_err(|error| writer.verdict(&error))
+}
+
+/// Asks whether a policy forbids an operation that has no dry run outside a batch.
+async fn policy_violation(
+    writer: &Writer<'_>,
+    operation: OperationBody,
+) -> Result<Option<Problem>, Verdict> {
+    let change = Change {
+        method: Method::POST,
+        path: "/topics:batch".to_owned(),
+        body: &TopicsBatchRequest {
+            operations: vec![operation],
+        },
+    };
+    let response: BatchResponse = writer.check(&change).await?;
+    let mut problems = response
+        .results
+        .into_iter()
+        .filter_map(|result| result.error);
+    Ok(problems.find(|problem| problem.code == Code::PolicyViolation.row().name))
+}
+
+fn log_kept(resource: &DmqTopic, why: &str) {
+    let (namespace, topic) = (resource.namespace(), resource.topic_name());
+    tracing::warn!(
+        namespace,
+        topic,
+        why,
+        "keeping the topic of a deleted DmqTopic"
+    );
 }
 
 async fn update(
@@ -210,6 +288,24 @@ async fn preview(
     };
     let plan = writer.client.plan(&request.plan).await;
     let plan = plan.map_err(|error| writer.verdict(&error))?.body;
+    // A job whose moves a policy forbids would fail, and a failed job is never repeated.
+    if let Some(shrinking) = plan
+        .moves
+        .iter()
+        .find(|step| step.to.len() < step.from.len())
+    {
+        let reassignment = OperationBody {
+            reassign: Some(ReassignmentItem {
+                topic_name: shrinking.topic_name.clone(),
+                partition_id: shrinking.partition_id,
+                replicas: shrinking.to.clone(),
+            }),
+            ..OperationBody::default()
+        };
+        if let Some(violation) = policy_violation(writer, reassignment).await? {
+            return Err(writer.rejection(&violation));
+        }
+    }
     Ok(topics::job_request(request.clone(), plan).inspect(|_| permit.forget()))
 }
 

@@ -44,6 +44,8 @@ pub struct QueryOptions<'a> {
     pub cluster_id: Option<&'a str>,
     /// Whether to also ask the controller if each voter can be stopped safely.
     pub may_restart: bool,
+    /// Whether to also ask the controller for the topic policies.
+    pub needs_policies: bool,
 }
 
 pub async fn query_all(
@@ -56,9 +58,12 @@ pub async fn query_all(
     if !has_reached_leader {
         responses.leader = leader_of_followers(client, targets, &responses.members).await;
     }
-    let may_restart = options.may_restart && has_reached_leader;
+    let options = QueryOptions {
+        may_restart: options.may_restart && has_reached_leader,
+        ..options
+    };
     if let Some(leader) = &mut responses.leader {
-        second_round(client, targets, leader, &mut responses.members, may_restart).await;
+        second_round(client, targets, leader, &mut responses.members, options).await;
     }
     responses
 }
@@ -191,6 +196,7 @@ fn leader(quorum: QuorumResponse) -> Leader {
         features: None,
         brokers: None,
         health: None,
+        topic_policies: None,
         pre_restart: BTreeMap::new(),
     }
 }
@@ -209,7 +215,7 @@ async fn second_round(
     targets: &[Target],
     leader: &mut Leader,
     members: &mut BTreeMap<i32, Member>,
-    may_restart: bool,
+    options: QueryOptions<'_>,
 ) {
     let url_of = |ordinal: i32| {
         targets
@@ -227,7 +233,7 @@ async fn second_round(
     }));
     let leader_url = url_of(leader.ordinal());
     let voters = leader.quorum.voters.iter().map(|voter| voter.id);
-    let pending: Vec<u32> = voters.filter(|_| may_restart).collect();
+    let pending: Vec<u32> = voters.filter(|_| options.may_restart).collect();
     let stoppable = join_all(pending.into_iter().map(|id| async move {
         let response = client.pre_restart(leader_url, id).await;
         (id, response.ok())
@@ -236,8 +242,12 @@ async fn second_round(
     let features = OptionFuture::from(responses.then(|| client.features(leader_url)));
     let brokers = OptionFuture::from(responses.then(|| client.broker_health(leader_url)));
     let health = OptionFuture::from(responses.then(|| Box::pin(client.health(leader_url))));
-    let (caught_up, stoppable, features, brokers, health) =
-        tokio::join!(caught_up, stoppable, features, brokers, health);
+    let reads_policies = responses && options.needs_policies;
+    let policies = reads_policies.then(|| Box::pin(client.topic_policies(leader_url)));
+    let policies = OptionFuture::from(policies);
+    let (caught_up, stoppable, features, brokers, health, policies) =
+        tokio::join!(caught_up, stoppable, features, brokers, health, policies);
+    leader.topic_policies = policies.and_then(Result::ok).map(|list| list.policies);
     leader.health = health.and_then(Result::ok);
     leader.brokers = brokers.and_then(Result::ok);
     leader.features = features.and_then(Result::ok);

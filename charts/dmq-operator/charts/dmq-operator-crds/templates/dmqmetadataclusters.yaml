@@ -2479,6 +2479,55 @@ spec:
                       message: authorityDays must be at least three times certificateDays, so that no certificate outlives its CA
                       rule: self.mode != 'SelfManaged' || self.authorityDays >= 3 * self.certificateDays
                 type: object
+              topicPolicies:
+                description: Rules that every change to a topic must obey, at most 100. If set, even to `[]`, the operator removes all other policies. If omitted, it leaves the quorum's policies alone. Requires feature level 11. Changes take effect without a restart.
+                items:
+                  description: The rules for the topics that match a pattern.
+                  properties:
+                    maxPartitions:
+                      description: The most partitions of a topic.
+                      format: int32
+                      maximum: 2147483647
+                      minimum: 1
+                      type: integer
+                    minInsyncReplicas:
+                      description: The lowest `min.insync.replicas`.
+                      format: int32
+                      maximum: 2147483647
+                      minimum: 1
+                      type: integer
+                    minReplicas:
+                      description: The fewest replicas of a partition.
+                      format: int32
+                      maximum: 2147483647
+                      minimum: 1
+                      type: integer
+                    minRetentionMs:
+                      description: The shortest `retention.ms`.
+                      format: int64
+                      maximum: 9007199254740991
+                      minimum: 0
+                      type: integer
+                    pattern:
+                      description: A topic's name, or a prefix followed by `*`. For each other field, the most specific policy that sets it applies.
+                      maxLength: 250
+                      minLength: 1
+                      type: string
+                    protected:
+                      description: Whether the topics are protected from deletion, a shorter retention and losing compaction.
+                      type: boolean
+                  required:
+                  - pattern
+                  type: object
+                  x-kubernetes-validations:
+                  - fieldPath: .pattern
+                    message: pattern must be a topic's name, or a prefix followed by one *
+                    rule: self.pattern.matches('^([A-Za-z0-9._-]{1,249}[*]?|[*])$') && !self.pattern.matches('^[.][.]?[*]?$')
+                  - message: a policy must set at least one field besides pattern
+                    reason: FieldValueRequired
+                    rule: has(self.minReplicas) || has(self.minInsyncReplicas) || has(self.minRetentionMs) || has(self.maxPartitions) || has(self.protected)
+                maxItems: 100
+                type: array
               updateStrategy:
                 default:
                   featureLevel: Automatic
@@ -2589,6 +2638,9 @@ spec:
               rule: "!has(self.kafka) || !has(self.kafka.saslMechanisms) || !('PLAIN' in self.kafka.saslMechanisms) || (has(self.auth) ? self.auth.required : !self.insecure) || (has(self.config) && 'kafka.sasl-plain-users-file' in self.config)"
             - message: kafka.clients requires networkPolicy.enabled
               rule: "!has(self.kafka) || self.networkPolicy.enabled || !(has(self.kafka.clients) && size(self.kafka.clients) > 0)"
+            - fieldPath: .topicPolicies
+              message: topicPolicies must not list a pattern more than once
+              rule: "!has(self.topicPolicies) || self.topicPolicies.all(a, self.topicPolicies.exists_one(b, a.pattern == b.pattern))"
           status:
             default: {}
             description: Most recently observed state of the quorum. The operator writes it only when it changes.

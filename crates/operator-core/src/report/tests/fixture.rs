@@ -331,6 +331,7 @@ fn leader(id: u32, term: u64) -> Leader {
         features: None,
         brokers: None,
         health: None,
+        topic_policies: None,
         pre_restart: std::collections::BTreeMap::new(),
     }
 }

@@ -30,6 +30,7 @@ fn with_unreachable_leader() -> Observation {
         features: None,
         brokers: None,
         health: None,
+        topic_policies: None,
         pre_restart: BTreeMap::new(),
     });
     observation.urls.insert(0, "http://127.0.0.1:1".to_owned());

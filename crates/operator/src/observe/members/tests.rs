@@ -151,6 +151,7 @@ async fn query_targets(targets: &[Target], may_restart: bool) -> Responses {
     let options = QueryOptions {
         cluster_id: Some("c"),
         may_restart,
+        needs_policies: false,
     };
     query_all(&patient_client(), targets, options).await
 }

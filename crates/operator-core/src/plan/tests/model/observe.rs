@@ -300,6 +300,7 @@ impl World {
             features: Some(self.features(leader)),
             brokers: None,
             health: None,
+            topic_policies: None,
             pre_restart: voting
                 .iter()
                 .map(|ordinal| (id(*ordinal), self.verdict(*ordinal, leader)))

@@ -161,6 +161,7 @@ impl World {
                 target,
                 expected_term,
             } => return self.transfer(*from, *target, *expected_term),
+            Action::AlterTopicPolicies(_) => unreachable!("the model has no topic policies"),
             Action::RaiseFeatureLevel { controller, level } => {
                 return self.raise_feature_level(*controller, *level, fresh);
             }
