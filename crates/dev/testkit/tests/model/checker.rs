@@ -17,7 +17,7 @@ pub(crate) const LEADER_HAS_RECORDS: &str = "the leader has every record that a 
 pub(crate) const LAST_COPY_STAYS: &str = "no replica is dropped with the last copy of a record";
 pub(crate) const FENCE_DROPS_NONE: &str = "no fence drops the last copy of a record";
 pub(crate) const RECORDS_STAY: &str = "no record is overwritten";
-pub(crate) const MOVE_COMPLETES: &str = "a move completes while its leader and its targets run";
+const MOVE_COMPLETES: &str = "a move completes while its leader and its targets run";
 pub(crate) const LEADER_IS_ELECTED: &str = "a partition gets a leader once all its replicas run";
 
 pub(crate) const COMPARED: &str = "all logs are compared";

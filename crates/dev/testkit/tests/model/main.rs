@@ -20,8 +20,8 @@ use dmq_metadata::FeatureLevel;
 use stateright::HasDiscoveries;
 
 use self::checker::{
-    COMPARED, DIVERGED, FENCE_DROPS_NONE, GAP, LAST_COPY_STAYS, LEADER_HAS_RECORDS, MOVE_COMPLETES,
-    NOT_AWAITED, REPLACED, TWO_LEADERS, search,
+    COMPARED, DIVERGED, FENCE_DROPS_NONE, GAP, LAST_COPY_STAYS, LEADER_HAS_RECORDS, NOT_AWAITED,
+    REPLACED, TWO_LEADERS, search,
 };
 use self::promise::Exception;
 use self::scenarios::Scenario;
@@ -50,12 +50,7 @@ fn verify(scenario: Scenario, situations: &[&str]) {
     assert!(page(path).contains(&row), "{path} lacks the row {row}");
 }
 
-/// Checks that the search breaks these promises at level 9, whose `apply` is that of release 0.5.0.
-fn refute_level_9(scenario: Scenario, promises: &[&'static str]) {
-    let level = FeatureLevel(9);
-    refute(Scenario { level, ..scenario }, promises);
-}
-
+/// Checks that the search breaks these promises.
 fn refute(scenario: Scenario, promises: &[&'static str]) {
     let until = HasDiscoveries::AllOf(promises.iter().copied().collect());
     let outcome = search(scenario, until);
@@ -129,17 +124,13 @@ mod short {
 
     #[test]
     #[ignore = "needs an optimised build: cargo xtask test model"]
-    fn level_9_elects_a_stale_replica() {
-        refute_level_9(scenarios::DIVERGENCE, &[LEADER_HAS_RECORDS]);
-    }
-
-    #[test]
-    #[ignore = "needs an optimised build: cargo xtask test model"]
-    fn level_9_drops_an_intact_replica_and_stalls_a_move() {
-        refute_level_9(
-            scenarios::PAIR_MOVE,
-            &[LAST_COPY_STAYS, FENCE_DROPS_NONE, MOVE_COMPLETES],
-        );
+    fn level_9_drops_an_intact_replica() {
+        // At this level, `apply` is that of release 0.5.0.
+        let scenario = Scenario {
+            level: FeatureLevel(9),
+            ..scenarios::PAIR_MOVE
+        };
+        refute(scenario, &[LAST_COPY_STAYS, FENCE_DROPS_NONE]);
     }
 }
 

@@ -493,5 +493,6 @@ fn controller_status() -> Status {
     status.role = Role::Leader;
     status.term = Term(1);
     status.applied.term = status.term;
+    status.feature_level = FeatureLevel::MAX;
     status
 }
