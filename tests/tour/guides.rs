@@ -11,7 +11,7 @@ use dmq_harness::checkout;
 use self::walk::Walk;
 
 /// The guides, in the order in which they are followed.
-const GUIDES: [&str; 12] = [
+const GUIDES: [&str; 13] = [
     "install",
     "secure",
     "scale",
@@ -20,6 +20,7 @@ const GUIDES: [&str; 12] = [
     "backup-restore",
     "recover",
     "daily-tasks",
+    "topic-policies",
     "move-replicas",
     "remove-broker",
     "sick-broker",

@@ -253,6 +253,30 @@ stop_kafka_quorum() {
   stop_service kafka KILL
 }
 
+create_old_orders() {
+  dmqctl topics create orders-old --partitions 1 --replication-factor 1
+}
+
+# expect_violation ARGUMENTS: expects a topic policy to reject a dmqctl command.
+expect_violation() {
+  expect "the error" POLICY_VIOLATION "$(dmqctl "$@" 2>&1 | grep -o POLICY_VIOLATION)"
+}
+
+expect_protected_old_orders() {
+  expect_violation topics delete orders-old
+}
+
+expect_only_scratch_topics_with_one_replica() {
+  expect_violation topics create single --replication-factor 1
+  dmqctl topics create scratch-single --replication-factor 1
+  dmqctl topics delete scratch-single
+}
+
+delete_policies() {
+  dmqctl policies delete '*' 'orders*' 'scratch-*' __consumer_offsets
+  expect "the policies" '' "$(dmqctl policies list -o name)"
+}
+
 add_broker_6() {
   start_broker 6 6
 }
