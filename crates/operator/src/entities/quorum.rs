@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use dmq_api::client::{Client, ClientError};
-use dmq_api::problem::Problem;
 use dmq_api::rest::kafka::KafkaResponse;
 use dmq_crd::DmqMetadataCluster;
 use dmq_operator_core::entities::{self, Entity, Verdict, reason};
@@ -124,11 +123,7 @@ impl Writer<'_> {
 
     pub(super) fn verdict(&self, error: &ClientError) -> Verdict {
         let problem = error.problem();
-        problem.map_or_else(|| retry(error), |problem| self.rejection(problem))
-    }
-
-    pub(super) fn rejection(&self, problem: &Problem) -> Verdict {
-        Verdict::of_problem(problem, self.cluster)
+        problem.map_or_else(|| retry(error), |it| Verdict::of_problem(it, self.cluster))
     }
 }
 

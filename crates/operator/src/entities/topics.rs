@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use dmq_api::problem::Problem;
-use dmq_api::rest::batch::{
-    BatchResponse, OperationBody, ReassignmentItem, TopicItem, TopicsBatchRequest,
-};
+use dmq_api::rest::batch::{BatchResponse, OperationBody, TopicItem, TopicsBatchRequest};
 use dmq_api::rest::configs::AlterConfigsResponse;
 use dmq_api::rest::jobs::{JobRequest, JobState, JobUpdate};
 use dmq_api::rest::policies::TopicPolicyList;
@@ -170,24 +168,21 @@ async fn delete(
         return Ok(());
     }
     let writer = quorum.writer(resource)?;
-    let deletion = OperationBody {
-        delete_topic: Some(TopicItem {
-            topic_name: resource.topic_name().to_owned(),
-        }),
-        ..OperationBody::default()
-    };
-    if let Some(violation) = policy_violation(&writer, deletion).await? {
+    if let Some(violation) = check_deletion(&writer, resource.topic_name()).await? {
         return Err(topics::protected(&violation));
     }
     let deleted = writer.client.delete_topic(&format!("id:{id}")).await;
     deleted.map(drop).map_err(|error| writer.verdict(&error))
 }
 
-/// Asks whether a policy forbids an operation that has no dry run outside a batch.
-async fn policy_violation(
-    writer: &Writer<'_>,
-    operation: OperationBody,
-) -> Result<Option<Problem>, Verdict> {
+/// Returns the problem if a policy forbids the deletion. Only a batch has a dry run for that.
+async fn check_deletion(writer: &Writer<'_>, topic: &str) -> Result<Option<Problem>, Verdict> {
+    let operation = OperationBody {
+        delete_topic: Some(TopicItem {
+            topic_name: topic.to_owned(),
+        }),
+        ..OperationBody::default()
+    };
     let change = Change {
         method: Method::POST,
         path: "/topics:batch".to_owned(),
@@ -288,24 +283,6 @@ async fn preview(
     };
     let plan = writer.client.plan(&request.plan).await;
     let plan = plan.map_err(|error| writer.verdict(&error))?.body;
-    // A job whose moves a policy forbids would fail, and a failed job is never repeated.
-    if let Some(shrinking) = plan
-        .moves
-        .iter()
-        .find(|step| step.to.len() < step.from.len())
-    {
-        let reassignment = OperationBody {
-            reassign: Some(ReassignmentItem {
-                topic_name: shrinking.topic_name.clone(),
-                partition_id: shrinking.partition_id,
-                replicas: shrinking.to.clone(),
-            }),
-            ..OperationBody::default()
-        };
-        if let Some(violation) = policy_violation(writer, reassignment).await? {
-            return Err(writer.rejection(&violation));
-        }
-    }
     Ok(topics::job_request(request.clone(), plan).inspect(|_| permit.forget()))
 }
 
