@@ -253,6 +253,14 @@ stop_kafka_quorum() {
   stop_service kafka KILL
 }
 
+set_vault_policy() {
+  dmqctl policies set vault --protected
+}
+
+expect_vault_policy() {
+  expect "the policies" vault "$(dmqctl policies list -o name)"
+}
+
 create_old_orders() {
   dmqctl topics create orders-old --partitions 1 --replication-factor 1
 }
@@ -273,7 +281,7 @@ expect_only_scratch_topics_with_one_replica() {
 }
 
 delete_policies() {
-  dmqctl policies delete '*' 'orders*' 'scratch-*' __consumer_offsets
+  dmqctl policies delete '*' 'orders*' 'scratch-*' __consumer_offsets vault
   expect "the policies" '' "$(dmqctl policies list -o name)"
 }
 
