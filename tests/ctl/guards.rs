@@ -35,7 +35,7 @@ async fn policies_are_merged_listed_enforced_and_deleted() -> anyhow::Result<()>
             (1, "policies set 'a*b' --protected", "prefix"),
         ],
     )?;
-    assert_eq!(rows(&shell, "policies list")?[0], "ord* true 3 - 1d -");
+    assert_eq!(rows(&shell, "policies list")?[0], "ord* true - 3 - 1d -");
     assert_eq!(shell.out("dmqctl policies list -o name")?, "ord*\n");
     let screen = shell.exits(1, &typed("y", "topics delete orders"))?;
     assert!(!screen.contains("Proceed?"), "{screen}");
@@ -165,4 +165,39 @@ async fn live_broker_with_replicas_is_unregistered_only_by_force() -> anyhow::Re
     )?;
     quorum.fence_broker().await?;
     rest.delete("/brokers/103").await?.success().map(drop)
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn delayed_deletion_is_listed_undone_and_purged() -> anyhow::Result<()> {
+    let (_quorum, shell) = sample_quorum(1).await?;
+    check(
+        &shell,
+        &[
+            (2, "topics delete orders --delay 5", "add a unit"),
+            (1, "topics delete orders --delay 8d", "at most 7 days"),
+            (0, "topics delete orders --delay 2d --dry-run", "within 2d"),
+            (0, "policies set '*' --deletion-delay 3d", "3d"),
+            (0, "topics delete orders", "brings it back within 3d"),
+            (0, "topics delete orders --if-exists", "does not exist"),
+            (0, "topics list --deleted", "TIME-LEFT"),
+            (
+                1,
+                "topics create orders --if-not-exists",
+                "topics purge orders",
+            ),
+            (0, "events --kind TOPIC_DELETED", "replication factor"),
+            (0, "topics undelete orders", "topic orders undeleted"),
+            (1, "topics purge orders", "not waiting to be purged"),
+            (0, "topics delete orders", "deleted"),
+            (0, "topics purge orders --dry-run", "would be purged"),
+        ],
+    )?;
+    shell.exits(1, &typed("n", "topics purge orders"))?;
+    assert_eq!(
+        shell.out("dmqctl topics list --deleted -o name")?,
+        "orders\n"
+    );
+    shell.exits(0, &typed("y", "topics purge orders"))?;
+    check(&shell, &[(1, "topics undelete orders", "no such topic")])
 }

@@ -84,9 +84,12 @@ public class Driver {
                 Clients.produceAs(words[1], words[2], words[3], words[4], words[5], true);
             case "consume" -> { return Clients.consume(words[1], words[2]); }
             case "consume-in-group" -> { return Clients.consumeInGroup(words[1], words[2]); }
+            case "resume-group" -> Clients.resumeGroup(words[1], Integer.parseInt(words[2]));
             case "consume-shared" -> { return Clients.consumeShared(words[1]); }
             case "transactions" -> Clients.transactions(words[1]);
             case "transaction-start" -> Transactions.start(words[1], words[2]);
+            case "transaction-open" -> Transactions.open(words[1], words[2]);
+            case "transaction-commit" -> Transactions.producer.commitTransaction();
             case "transaction-wait" -> { return Transactions.poll(Integer.parseInt(words[1])); }
             case "transaction-finish" ->
                 Transactions.last.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
@@ -317,6 +320,25 @@ public class Driver {
             return values(records);
         }
 
+        /** Checks that the classic group of a topic gets all records but those it has consumed. */
+        static void resumeGroup(String topic, int consumed) throws Exception {
+            int count = read(topic, "read_uncommitted").size() - consumed;
+            List<ConsumerRecord<String, String>> records = new ArrayList<>();
+            try (var consumer = new KafkaConsumer<String, String>(client(
+                    "group.id", topic + "-classic",
+                    "auto.offset.reset", "none"))) {
+                consumer.subscribe(List.of(topic));
+                var ends = consumer.endOffsets(consumer.partitionsFor(topic).stream()
+                    .map(it -> new TopicPartition(topic, it.partition())).toList());
+                await("the partitions that were read to their end", ends.size(), () -> {
+                    consumer.poll(POLL).forEach(records::add);
+                    return (int) consumer.assignment().stream()
+                        .filter(it -> consumer.position(it) == ends.get(it)).count();
+                });
+            }
+            checkEqual(records.size(), count);
+        }
+
         static String consumeShared(String topic) throws Exception {
             int count = read(topic, "read_uncommitted").size();
             var group = new ConfigResource(ConfigResource.Type.GROUP, topic + "-shared");
@@ -374,11 +396,21 @@ public class Driver {
         static KafkaProducer<String, String> producer;
         static FutureTask<Void> last;
 
-        static void start(String topic, String value) {
+        static void connect(String topic) {
             if (producer == null) {
                 producer = new KafkaProducer<>(client("transactional.id", topic));
                 producer.initTransactions();
             }
+        }
+
+        /** Writes a record in a transaction that stays open. */
+        static void open(String topic, String value) throws Exception {
+            connect(topic);
+            Clients.begin(producer, topic, value);
+        }
+
+        static void start(String topic, String value) {
+            connect(topic);
             last = new FutureTask<>(() -> {
                 Clients.begin(producer, topic, value);
                 producer.commitTransaction();

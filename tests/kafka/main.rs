@@ -44,4 +44,5 @@ mod sizes;
 mod snapshots;
 mod soak;
 mod throttles;
+mod undelete;
 mod users;

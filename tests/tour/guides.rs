@@ -11,7 +11,7 @@ use dmq_harness::checkout;
 use self::walk::Walk;
 
 /// The guides, in the order in which they are followed.
-const GUIDES: [&str; 13] = [
+const GUIDES: [&str; 14] = [
     "install",
     "secure",
     "scale",
@@ -21,6 +21,7 @@ const GUIDES: [&str; 13] = [
     "recover",
     "daily-tasks",
     "topic-policies",
+    "undelete",
     "move-replicas",
     "remove-broker",
     "sick-broker",

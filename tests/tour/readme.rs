@@ -193,8 +193,8 @@ async fn tour_commands_work_as_written() -> anyhow::Result<()> {
     })
     .await?;
 
-    let [first, preview] = &blocks_marked("tour")?[..] else {
-        bail!("expected exactly two `tour` blocks");
+    let [first, preview, mistake] = &blocks_marked("tour")?[..] else {
+        bail!("expected exactly three `tour` blocks");
     };
     let out = run_block(&dev.ports.apply(first), &mut variables)?;
     assert!(out[0].contains("node 1 at http"), "{}", out[0]);
@@ -204,6 +204,9 @@ async fn tour_commands_work_as_written() -> anyhow::Result<()> {
     let out = run_block(&dev.ports.apply(preview), &mut variables)?;
     assert_eq!(out[0].matches("Online").count(), 3, "{}", out[0]);
     assert!(out[1].contains("2 -> 0"), "{}", out[1]);
+    let out = run_block(mistake, &mut variables)?;
+    assert!(out[2].contains("orders"), "{}", out[2]);
+    assert_eq!(out[3], "topic orders undeleted\n");
 
     dev.type_key("k")?;
     let term = dev.controlled_by(&[1, 2]).await?;

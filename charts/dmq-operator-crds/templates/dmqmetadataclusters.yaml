@@ -2484,6 +2484,12 @@ spec:
                 items:
                   description: The rules for the topics that match a pattern.
                   properties:
+                    deletionDelayMs:
+                      description: For how long a deleted topic can be undeleted, up to 7 days.
+                      format: int64
+                      maximum: 604800000
+                      minimum: 0
+                      type: integer
                     maxPartitions:
                       description: The most partitions of a topic.
                       format: int32
@@ -2525,7 +2531,7 @@ spec:
                     rule: self.pattern.matches('^([A-Za-z0-9._-]{1,249}[*]?|[*])$') && !self.pattern.matches('^[.][.]?[*]?$')
                   - message: a policy must set at least one field besides pattern
                     reason: FieldValueRequired
-                    rule: has(self.minReplicas) || has(self.minInsyncReplicas) || has(self.minRetentionMs) || has(self.maxPartitions) || has(self.protected)
+                    rule: has(self.minReplicas) || has(self.minInsyncReplicas) || has(self.minRetentionMs) || has(self.maxPartitions) || has(self.protected) || has(self.deletionDelayMs)
                 maxItems: 100
                 type: array
               updateStrategy:

@@ -8,6 +8,7 @@ pub mod changes;
 pub mod cluster_health;
 pub mod configs;
 pub mod controller;
+pub mod deleted_topics;
 pub mod features;
 pub mod health;
 pub mod history;

@@ -35,6 +35,10 @@ pub struct TopicPolicy {
     /// Whether the topics are protected from deletion, a shorter retention and losing compaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protected: Option<bool>,
+    /// For how long a deleted topic can be undeleted, up to 7 days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 604_800_000))]
+    pub deletion_delay_ms: Option<i64>,
 }
 
 fn rules(schema: &mut Schema) {
@@ -47,7 +51,7 @@ fn rules(schema: &mut Schema) {
     rule(
         schema,
         "",
-        "has(self.minReplicas) || has(self.minInsyncReplicas) || has(self.minRetentionMs) || has(self.maxPartitions) || has(self.protected)",
+        "has(self.minReplicas) || has(self.minInsyncReplicas) || has(self.minRetentionMs) || has(self.maxPartitions) || has(self.protected) || has(self.deletionDelayMs)",
         Violation::Required("a policy must set at least one field besides pattern"),
     );
 }

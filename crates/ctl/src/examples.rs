@@ -27,6 +27,14 @@ topics alter orders --replication-factor 4 --throttle 50MB
 topics delete orders
 # Show what deleting a topic would destroy
 topics delete orders --dry-run
+# Delete a topic, but keep its records for a day
+topics delete orders --delay 1d
+# List the deleted topics that can still be brought back
+topics list --deleted
+# Bring a deleted topic back
+topics undelete orders
+# Free the name and the disk space of a deleted topic now
+topics purge orders
 # List the partitions that have no leader or too few in-sync replicas
 partitions list --offline --under-min-isr
 # List the partitions that have a replica on broker 4

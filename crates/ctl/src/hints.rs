@@ -95,7 +95,7 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
             "Start more brokers or lower --replication-factor. Run `brokers list` to see the \
              registered brokers."
         }
-        "POLICY_VIOLATION" => {
+        "POLICY_VIOLATION" if !problem.detail.contains("topics undelete") => {
             "Run `policies list` to see the policies. An admin can change them with `policies \
              set`, and lift a topic's protection with `policies set TOPIC --protected=false`."
         }

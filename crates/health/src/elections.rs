@@ -96,7 +96,10 @@ pub(crate) fn assess(health: &mut BrokerHealth, seen: &HealthObservations<'_>) {
     if let Some(recent) = image.recent_unclean_elections(now) {
         let topic = &recent.latest_topic;
         let summary = format!("recent unclean leader elections: {}", recent.counts);
-        let command = match image.topic_by_name(topic) {
+        let command = match image
+            .topic_by_name(topic)
+            .filter(|topic| !topic.is_deleted())
+        {
             Some(_) => format!("partitions list --topic {topic}"),
             None => "partitions list".to_owned(),
         };

@@ -20,7 +20,7 @@ pub(crate) fn assess(health: &mut BrokerHealth, image: &Image) {
     health.warnings.extend(throttles.take(NAMED_MAX));
     let mut lagging = BTreeSet::new();
     for row in image
-        .partitions()
+        .live_partitions()
         .filter(|it| it.isr.len() < it.replicas.len())
     {
         lagging.extend(row.original().iter().filter(|id| !row.is_in_sync(**id)));

@@ -109,7 +109,8 @@ fn count(image: &Image, counts: StateCounts) -> BrokerHealth {
     health.brokers = image.brokers().count() as u64;
     health.demoted_brokers = image.demoted_brokers().iter().map(|id| id.0).collect();
     health.online_brokers = image.brokers().filter(|it| !it.fenced).count() as u64;
-    for id in image.brokers_with_replicas() {
+    let with_replicas = image.brokers_with_replicas();
+    for id in with_replicas.filter(|id| image.has_live_replicas_on(*id)) {
         match image.broker(id) {
             Some(broker) if !broker.fenced => {}
             Some(_) => health.fenced_brokers.push(id.0),

@@ -25,7 +25,7 @@ pub fn list(image: &Image, sizes: &Snapshot, is_degraded: bool) -> Vec<LogDirect
     let mut offline = BTreeMap::<BrokerId, OfflineReplicas>::new();
     let counts = image.counts();
     if is_degraded || counts.offline_partitions > 0 || counts.moving_partitions > 0 {
-        for partition in image.partitions() {
+        for partition in image.live_partitions() {
             for (broker, id) in image.offline_replicas(partition) {
                 let (all, leaderless) = offline.entry(broker).or_default().entry(id).or_default();
                 *all += 1;

@@ -35,7 +35,7 @@ pub(crate) fn assess(health: &mut BrokerHealth, image: &Image, findings: &[Findi
             FindingKind::BrokerSlow | FindingKind::BrokerOnProbation
         );
         // A fenced broker is already a problem, and that is the one to solve first.
-        if is_working || !image.has_replicas_on(id) || health.fenced_brokers.contains(&id.0) {
+        if is_working || !image.has_live_replicas_on(id) || health.fenced_brokers.contains(&id.0) {
             health.warnings.push(found.critical(false));
         } else {
             causes.push(found);

@@ -114,8 +114,8 @@ pub(crate) fn notes(mut jobs: Vec<Job>, image: &Image) -> Vec<BrokerProblem> {
     let mut notes: Vec<_> = jobs.iter().map(of_job).collect();
     for id in image.cordoned_brokers() {
         let drains = |job: &Job| job.plan.brokers.iter().flatten().any(|it| *it == id.0);
-        if image.has_replicas_on(id) && !jobs.iter().any(drains) {
-            let replicas = counted(image.partitions_on_any(&[id]).len() as u64, "replica");
+        if image.has_live_replicas_on(id) && !jobs.iter().any(drains) {
+            let replicas = counted(image.live_partitions_on(id).count() as u64, "replica");
             let summary = format!("Broker {id} is cordoned and still has {replicas}.");
             let advice = format!(
                 "To continue a drain, repeat `brokers drain {id}` with the same flags. To lift the \
@@ -124,6 +124,7 @@ pub(crate) fn notes(mut jobs: Vec<Job>, image: &Image) -> Vec<BrokerProblem> {
             notes.push(note(summary, &advice).about("broker", id));
         }
     }
+    notes.extend(endangered_deletions(image));
     for id in image.demoted_brokers() {
         let message = format!("Broker {id} is demoted until you run `brokers uncordon {id}`.");
         notes.push(Moves.finding(message, "").about("broker", id));
@@ -140,6 +141,26 @@ pub(crate) fn notes(mut jobs: Vec<Job>, image: &Image) -> Vec<BrokerProblem> {
         notes.push(note(summary, "`configs unset` removes it."));
     }
     notes
+}
+
+/// A deleted topic has no leader, so nothing replaces a replica that it loses.
+fn endangered_deletions(image: &Image) -> Option<BrokerProblem> {
+    let cordoned: Vec<_> = image.cordoned_brokers().into_iter().collect();
+    let reduced = image
+        .deleted_topics()
+        .filter(|topic| image.fewest_copies(topic.id) < topic.replication_factor.min(2) as usize);
+    let topic = &reduced
+        .chain(image.deleted_topics_needing(&cordoned))
+        .next()?
+        .name;
+    let summary = format!(
+        "The deleted topic {topic} is down to its last copy, or has it only on cordoned brokers."
+    );
+    let advice = format!(
+        "Nothing repairs or moves it. Run `topics undelete {topic}` to keep its records, or `topics \
+         purge {topic}`."
+    );
+    Some(note(summary, &advice))
 }
 
 fn of_job(job: &Job) -> BrokerProblem {

@@ -38,7 +38,7 @@ impl BrokerCopy {
     pub(crate) fn of(newer: &Image, older: &Image, stale: &[u32]) -> Self {
         let stale: Vec<_> = stale.iter().copied().map(BrokerId).collect();
         let (mut partitions, mut unprotected) = (Vec::new(), Vec::new());
-        for topic in newer.topics_by_name(None) {
+        for topic in newer.named_topics("", None) {
             for new in newer.partitions_of(topic.id) {
                 let old = older.partition(topic.id, new.partition_id);
                 match old.filter(|old| is_at_risk(new, old)) {
@@ -77,7 +77,7 @@ impl Listing {
 impl Losses {
     pub fn between(newer: &Image, older: &Image) -> Self {
         let mut losses = Self::default();
-        for topic in newer.topics_by_name(None) {
+        for topic in newer.named_topics("", None) {
             let name = &topic.name;
             for new in newer.partitions_of(topic.id) {
                 let cause = total_loss(new, older);

@@ -30,7 +30,7 @@ pub struct Envelope {
     pub evidence: ::prost::alloc::vec::Vec<Evidence>,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 81, 62, 63, 64, 75, 68, 82"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58, 59, 60, 61, 80, 81, 62, 63, 64, 75, 68, 82, 83, 84, 85"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -41,7 +41,7 @@ pub mod envelope {
         #[prost(message, tag = "16")]
         CreateTopic(super::CreateTopic),
         #[prost(message, tag = "17")]
-        DeleteTopic(super::TopicRef),
+        DeleteTopic(super::DeleteTopic),
         #[prost(message, tag = "18")]
         UpdatePartition(super::UpdatePartition),
         #[prost(message, tag = "19")]
@@ -140,6 +140,12 @@ pub mod envelope {
         SetBrokerMinIsr(super::SetBrokerMinIsr),
         #[prost(message, tag = "82")]
         AlterTopicPolicies(super::AlterTopicPolicies),
+        #[prost(message, tag = "83")]
+        UndeleteTopic(super::UndeleteTopic),
+        #[prost(message, tag = "84")]
+        PurgeTopic(super::PurgeTopic),
+        #[prost(message, tag = "85")]
+        ExpireDeletions(super::ExpireDeletions),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -193,6 +199,37 @@ pub mod topic_ref {
         Id(::prost::alloc::vec::Vec<u8>),
     }
 }
+/// A `TopicRef` with one more field.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteTopic {
+    /// From feature level 11.
+    #[prost(uint64, tag = "3")]
+    pub delay_ms: u64,
+    #[prost(oneof = "delete_topic::Topic", tags = "1, 2")]
+    pub topic: ::core::option::Option<delete_topic::Topic>,
+}
+/// Nested message and enum types in `DeleteTopic`.
+pub mod delete_topic {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Topic {
+        #[prost(string, tag = "1")]
+        Name(::prost::alloc::string::String),
+        #[prost(bytes, tag = "2")]
+        Id(::prost::alloc::vec::Vec<u8>),
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UndeleteTopic {
+    #[prost(message, optional, tag = "1")]
+    pub topic: ::core::option::Option<TopicRef>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PurgeTopic {
+    #[prost(message, optional, tag = "1")]
+    pub topic: ::core::option::Option<TopicRef>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExpireDeletions {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpdatePartition {
     #[prost(message, optional, tag = "1")]
@@ -484,7 +521,7 @@ pub mod operation {
         #[prost(message, tag = "1")]
         CreateTopic(super::CreateTopic),
         #[prost(message, tag = "2")]
-        DeleteTopic(super::TopicRef),
+        DeleteTopic(super::DeleteTopic),
         #[prost(message, tag = "3")]
         CreatePartitions(super::CreatePartitions),
         #[prost(message, tag = "4")]
@@ -725,6 +762,8 @@ pub struct TopicPolicy {
     pub max_partitions: ::core::option::Option<u32>,
     #[prost(bool, optional, tag = "6")]
     pub protected: ::core::option::Option<bool>,
+    #[prost(uint64, optional, tag = "7")]
+    pub deletion_delay_ms: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AlterAcls {
@@ -876,9 +915,8 @@ pub mod outcome {
         Rejected(super::Rejection),
         #[prost(message, tag = "2")]
         TopicCreated(super::TopicSummary),
-        /// Only the ID and name are set.
         #[prost(message, tag = "3")]
-        TopicDeleted(super::TopicSummary),
+        TopicDeleted(super::TopicDeleted),
         #[prost(message, tag = "4")]
         PartitionUpdated(super::Partition),
         #[prost(message, tag = "5")]
@@ -965,6 +1003,16 @@ pub struct TopicSummary {
     pub partition_count: u32,
     #[prost(uint32, tag = "4")]
     pub replication_factor: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TopicDeleted {
+    #[prost(bytes = "vec", tag = "1")]
+    pub topic_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// From feature level 11.
+    #[prost(uint64, tag = "3")]
+    pub delay_ms: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SessionChanged {
@@ -1061,6 +1109,19 @@ pub struct Topic {
     /// Sorted by name.
     #[prost(message, repeated, tag = "7")]
     pub configs: ::prost::alloc::vec::Vec<Config>,
+    /// From feature level 11.
+    #[prost(message, optional, tag = "8")]
+    pub deletion: ::core::option::Option<Deletion>,
+}
+/// The times are log times.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Deletion {
+    #[prost(uint64, tag = "1")]
+    pub starts_at: u64,
+    #[prost(uint64, tag = "2")]
+    pub ends_at: u64,
+    #[prost(bool, tag = "3")]
+    pub is_undone: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Partition {
@@ -1235,7 +1296,7 @@ pub struct Group {
     #[prost(int64, tag = "5")]
     pub modified_at: i64,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Event {
     #[prost(message, optional, tag = "1")]
     pub id: ::core::option::Option<EventId>,
@@ -1263,6 +1324,19 @@ pub struct Event {
     /// Other subjects that it is about. From feature level 10.
     #[prost(string, repeated, tag = "11")]
     pub related: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// From feature level 11.
+    #[prost(message, optional, tag = "12")]
+    pub topic: ::core::option::Option<TopicDefinition>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TopicDefinition {
+    #[prost(uint32, tag = "1")]
+    pub partition_count: u32,
+    #[prost(uint32, tag = "2")]
+    pub replication_factor: u32,
+    /// Sorted by name.
+    #[prost(message, repeated, tag = "3")]
+    pub configs: ::prost::alloc::vec::Vec<Config>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EventId {

@@ -20,8 +20,10 @@ use crate::rows::kafka::{MalformedRow, Span};
 use crate::rows::partition::Partition;
 use crate::rows::rejection::Rejection;
 use crate::rows::reply::{Outcome, Reply};
-use crate::rules::kafka::{holds, lost_offsets, removal_offsets, repeated_credentials};
-use crate::rules::{ceilings, gaps, quarantine};
+use crate::rules::kafka::{
+    holds, lost_offsets, record_offsets, removal_offsets, repeated_credentials,
+};
+use crate::rules::{ceilings, deletion, gaps, quarantine};
 
 /// The result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,8 +91,7 @@ pub fn apply(
     let log_time = image.log_time().max(envelope.log_time);
     image.set_log_time(log_time);
     let mut effects = Effects::default();
-    let topics_before = image.serves_kafka().then(|| image.topic_rows().clone());
-    let was_tiered = image.has_tiered_storage();
+    let before = record_offsets::Before::of(image);
     let (outcome, duplicate_of) = if image.feature_level() == FeatureLevel::ZERO {
         (execute(image, envelope, &mut effects), None)
     } else {
@@ -104,14 +105,9 @@ pub fn apply(
         repeated,
     } = effects;
     history::record(image, envelope.wall_clock, &actions, &mut rows);
-    let kafka = topics_before.and_then(|topics| {
+    let kafka = before.and_then(|before| {
         let is_noop = matches!(outcome, Ok(Reply::Noop(_))) && duplicate_of.is_none();
-        let (start, tiered) = (
-            image.kafka_offset(),
-            (was_tiered, image.has_tiered_storage()),
-        );
-        let time = envelope.wall_clock;
-        Span::of(start, time, topics, tiered, &rows, repeated, is_noop).map(Box::new)
+        Span::of(before, image, envelope.wall_clock, &rows, repeated, is_noop).map(Box::new)
     });
     if let Some(span) = &kafka {
         image.set_kafka_offset(span.offsets.end);
@@ -176,6 +172,7 @@ pub fn start_new_history_at(image: &mut Image, index: LogIndex) -> Result<(), Ap
         image.set_kafka_offset(offset);
     }
     image.update(&image.jobs().mark_stale())?;
+    image.update(&deletion::postpone_all(image))?;
     image.set_index(index);
     let raised = |row: &Arc<Partition>| Partition {
         leader_epoch: LeaderEpoch(row.leader_epoch.0.saturating_add(PARTITION_EPOCH_GAP)),

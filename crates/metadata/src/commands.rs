@@ -25,6 +25,7 @@ mod delete_topic;
 mod drop_replicas;
 mod edit_move_job;
 mod enable_kafka;
+mod end_deletion;
 pub(crate) mod envelope;
 mod fail_directories;
 mod fence_brokers;
@@ -79,6 +80,7 @@ pub use self::delete_topic::DeleteTopic;
 pub use self::drop_replicas::{Confirmation, DropReplicas};
 pub use self::edit_move_job::EditMoveJob;
 pub use self::enable_kafka::EnableKafka;
+pub use self::end_deletion::{ExpireDeletions, PurgeTopic, UndeleteTopic};
 pub use self::fail_directories::FailDirectories;
 pub use self::fence_brokers::BrokerSession;
 use self::fence_brokers::{SessionState, decide_together};
@@ -218,6 +220,13 @@ table::commands! { context:
     SET_BROKER_MIN_ISR since 11: SetBrokerMinIsr(set: SetBrokerMinIsr) => set.decide(context);
     /// Sets and deletes topic policies.
     ALTER_TOPIC_POLICIES since 11: AlterTopicPolicies(alter: AlterTopicPolicies) => alter.decide(context);
+    /// Brings back a topic whose deletion is delayed.
+    UNDELETE_TOPIC since 11: UndeleteTopic(undelete: UndeleteTopic) => undelete.decide(context);
+    /// Completes a delayed deletion now.
+    PURGE_TOPIC since 11: PurgeTopic(purge: PurgeTopic) => purge.decide(context);
+    /// Purges the topics whose delay has ended, and ends the grace periods of undeleted ones.
+    EXPIRE_DELETIONS since 11: ExpireDeletions(_expire: ExpireDeletions)
+        => Ok(ExpireDeletions::decide(context));
 }
 
 impl Command {

@@ -265,9 +265,17 @@ pub fn assigned(name: &str, assigned: &[&[u32]]) -> Command {
 }
 
 pub fn delete(name: &str) -> Command {
-    Command::DeleteTopic(DeleteTopic {
-        topic: by_name(name),
-    })
+    Command::DeleteTopic(DeleteTopic::new(by_name(name)))
+}
+
+pub fn delete_later(name: &str, delay_ms: u64) -> Command {
+    let topic = by_name(name);
+    Command::DeleteTopic(DeleteTopic { topic, delay_ms })
+}
+
+pub fn undelete(name: &str) -> Command {
+    let topic = by_name(name);
+    Command::UndeleteTopic(crate::UndeleteTopic { topic })
 }
 
 pub fn registration(id: u32) -> RegisterBroker {

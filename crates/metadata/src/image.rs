@@ -4,6 +4,7 @@
 mod brokers;
 mod configs;
 mod counts;
+mod deletions;
 pub(crate) mod history;
 mod isr_changes;
 mod kafka;
@@ -78,7 +79,11 @@ struct Indexes {
     /// Contains only names that can collide. See [`TopicName::collision_form`].
     topics_by_collision_form: OrdMap<String, TopicId>,
     partitions_by_broker: OrdSet<(BrokerId, PartitionKey)>,
+    /// Leaves out deleted topics, which have no leaders on purpose.
     offline_partitions: OrdSet<PartitionKey>,
+    deleted_topics: OrdSet<TopicId>,
+    /// The topics with a [`Topic::deletion`], by its end.
+    deletions_by_end: OrdSet<(LogTime, TopicId)>,
     moving_partitions: OrdSet<PartitionKey>,
     /// The partitions that have a leader and eligible replicas.
     degraded_partitions: OrdSet<PartitionKey>,
@@ -182,7 +187,7 @@ impl Image {
         self.topics.values()
     }
 
-    /// Iterates over topics in name order, starting after `after` for pagination.
+    /// Iterates over the live topics in name order, starting after `after` for pagination.
     pub fn topics_by_name<'a>(
         &'a self,
         after: Option<&TopicName>,
@@ -190,9 +195,19 @@ impl Image {
         self.topics_with_prefix("", after)
     }
 
+    /// Like [`Self::named_topics`], without the deleted ones.
+    pub fn topics_with_prefix<'a>(
+        &'a self,
+        prefix: &str,
+        after: Option<&TopicName>,
+    ) -> impl Iterator<Item = &'a Arc<Topic>> {
+        let topics = self.named_topics(prefix, after);
+        topics.filter(|topic| !topic.is_deleted())
+    }
+
     /// Iterates over the topics whose names start with `prefix`, in name order and starting after
     /// `after`. Other topics are not scanned.
-    pub fn topics_with_prefix<'a>(
+    pub fn named_topics<'a>(
         &'a self,
         prefix: &str,
         after: Option<&TopicName>,
@@ -282,7 +297,7 @@ impl Image {
     /// Returns the offline partitions that have a replica on any of `brokers`, sorted by topic ID
     /// and partition ID.
     pub fn offline_partitions_on_any(&self, brokers: &[BrokerId]) -> Vec<&Arc<Partition>> {
-        let is_offline = |row: &&Arc<Partition>| row.leader.is_none();
+        let is_offline = |row: &&Arc<Partition>| row.leader.is_none() && self.is_live(row);
         if self.counts.offline_partitions > OFFLINE_SCAN_MAX {
             let mut rows = self.partitions_on_any(brokers);
             rows.retain(is_offline);
@@ -293,7 +308,7 @@ impl Image {
         self.offline_partitions().filter(on_any).collect()
     }
 
-    /// Iterates over the partitions that have no leader.
+    /// Iterates over the live partitions that have no leader.
     pub fn offline_partitions(&self) -> impl Iterator<Item = &Arc<Partition>> {
         self.indexes
             .offline_partitions

@@ -40,14 +40,15 @@ pub use commands::{
     AlterTopicPolicies, AssignDirectories, Batch, BrokerSession, Command, Comparison, ConfigAction,
     ConfigEdit, ConfigResource, ConfirmKafkaRecovery, Confirmation, CordonDirectories,
     CreatePartitions, CreateTopic, DeleteGroup, DeleteTopic, DemoteBroker, DirectoryAssignment,
-    DropReplicas, EditMoveJob, Election, EnableKafka, FailDirectories, FindOrCreateGroup,
-    IsrMember, OPERATIONS_MAX, Operation, OverrideConfigs, PARTITIONS_PER_COMMAND_MAX,
-    PRODUCER_ID_BLOCK, QUOTA_ENTITIES_MAX, QuarantineCondition, QuotaEdit, QuotaUpdate,
-    RecordEvent, RecordGaps, RegisterBroker, RegisterController, Relation, RemoveExpiredTokens,
-    ReplicaCeiling, ReplicaGap, SCRAM_CHANGES_MAX, SetBrokerMinIsr, SetCeilings, SetCordon,
-    SetFlags, SetKafkaVoters, SetLogComparison, SetQuarantine, SetTokenExpiry, Subject,
-    TOPIC_POLICIES_MAX, TopicLayout, Transaction, Transfer, TransferLeaders, UnregisterBroker,
-    UpdateKafkaFeatures, UpdateKafkaHolds, UpdateLeader, UpdatePartition,
+    DropReplicas, EditMoveJob, Election, EnableKafka, ExpireDeletions, FailDirectories,
+    FindOrCreateGroup, IsrMember, OPERATIONS_MAX, Operation, OverrideConfigs,
+    PARTITIONS_PER_COMMAND_MAX, PRODUCER_ID_BLOCK, PurgeTopic, QUOTA_ENTITIES_MAX,
+    QuarantineCondition, QuotaEdit, QuotaUpdate, RecordEvent, RecordGaps, RegisterBroker,
+    RegisterController, Relation, RemoveExpiredTokens, ReplicaCeiling, ReplicaGap,
+    SCRAM_CHANGES_MAX, SetBrokerMinIsr, SetCeilings, SetCordon, SetFlags, SetKafkaVoters,
+    SetLogComparison, SetQuarantine, SetTokenExpiry, Subject, TOPIC_POLICIES_MAX, TopicLayout,
+    Transaction, Transfer, TransferLeaders, UndeleteTopic, UnregisterBroker, UpdateKafkaFeatures,
+    UpdateKafkaHolds, UpdateLeader, UpdatePartition,
 };
 pub use history::audit;
 pub use image::{Brokers, ConfigSource, Counts, DescribedConfig, Image, snapshot};
@@ -84,7 +85,7 @@ pub use rows::reply::{
 };
 pub use rows::row::{Row, Settings, StateHash};
 pub use rows::scope::{PropertyKey, Scope};
-pub use rows::topic::{Topic, TopicRef};
+pub use rows::topic::{DELETION_DELAY_MAX_MS, Deletion, Topic, TopicRef};
 pub use rows::wire::DecodeError;
 pub use rows::{encoding, log_dirs};
 pub use rules::eligibility::{leaders_minimum_isr, minimum_isr};
@@ -97,7 +98,7 @@ pub mod events {
     pub use crate::history::actions::{Action, EntryActions};
     pub use crate::image::history::{HISTORY_BYTES_MAX, History};
     pub use crate::rows::events::{
-        ConfigChange, Event, EventId, EventKind, EventSubject, Evidence,
+        ConfigChange, Event, EventId, EventKind, EventSubject, Evidence, TopicDefinition,
     };
 }
 
@@ -113,6 +114,7 @@ pub mod kafka {
         ScramCredential, ScramMechanism, ScramUser, Span, TopicEdit, UncleanElections, Voter,
         acl_id, has_records, is_transaction,
     };
+    pub use crate::rules::deletion::has_configs_of_deletion;
     pub use crate::rules::kafka::configs::{
         config_problems, property_value, property_value_at, topic_configs,
     };

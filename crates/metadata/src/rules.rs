@@ -5,6 +5,7 @@
 
 pub mod ceilings;
 pub(crate) mod config;
+pub(crate) mod deletion;
 mod departures;
 pub(crate) mod directories;
 pub(crate) mod election;

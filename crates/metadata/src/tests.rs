@@ -8,6 +8,7 @@ mod cordoned_directories;
 mod cordons;
 mod dedup;
 mod dedup_limits;
+mod deletion;
 mod directories;
 mod durability;
 mod eligibility;

@@ -114,5 +114,6 @@ fn to_rest(wanted: &dmq_crd::TopicPolicy) -> TopicPolicy {
     policy.min_retention_ms = wanted.min_retention_ms.map(i64::unsigned_abs);
     policy.max_partitions = wanted.max_partitions.map(i32::unsigned_abs);
     policy.protected = wanted.protected;
+    policy.deletion_delay_ms = wanted.deletion_delay_ms.map(i64::unsigned_abs);
     policy
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use axum::extract::{FromRequest, FromRequestParts, Query, RawPathParams, Request};
 use bytes::Bytes;
+use dmq_api::rest::deleted_topics::DeleteTopicQuery;
 use dmq_api::rest::{header, query};
 use dmq_api::status::Code;
 use dmq_metadata::{Fingerprint, Idempotency, IdempotencyKey};
@@ -76,6 +77,16 @@ impl WriteParams for query::WriteQuery {
 }
 
 impl WriteParams for query::TryWriteQuery {
+    fn ack(&self) -> Option<query::Ack> {
+        self.ack
+    }
+
+    fn timeout_ms(&self) -> Option<u64> {
+        self.timeout_ms
+    }
+}
+
+impl WriteParams for DeleteTopicQuery {
     fn ack(&self) -> Option<query::Ack> {
         self.ack
     }

@@ -24,9 +24,9 @@ use crate::http::{controller_port, sized};
 use crate::openapi::{Description, describe_errors, describe_event_streams, name_variants};
 use crate::routes::{
     batch, broker_health, broker_probes, brokers, changes, cluster, cluster_health, configs,
-    controller, events, features, health, history, jobs, kafka, load, log_ends, membership,
-    partitions, plans, policies, probes, progress, quarantine, quorum, quorum_health, sizes,
-    snapshots, summary, topics, transaction, ui,
+    controller, deleted_topics, events, features, health, history, jobs, kafka, load, log_ends,
+    membership, partitions, plans, policies, probes, progress, quarantine, quorum, quorum_health,
+    sizes, snapshots, summary, topics, transaction, ui,
 };
 use crate::state::{App, Routes};
 use crate::{Surface, java};
@@ -163,6 +163,7 @@ fn metadata_routes() -> Vec<Routes> {
         events::routes(),
         probes::routes(),
         features::routes(),
+        deleted_topics::routes(),
         policies::routes(),
         kafka::routes(),
     ]

@@ -12,6 +12,7 @@ pub(crate) mod configs;
 pub(crate) mod confirm;
 pub(crate) mod controller;
 pub(crate) mod convert;
+pub(crate) mod deleted_topics;
 pub(crate) mod disk;
 pub(crate) mod event_log;
 pub(crate) mod events;

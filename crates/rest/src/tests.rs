@@ -10,6 +10,7 @@ mod changes;
 mod connections;
 mod controller;
 mod controller_port;
+mod deleted_topics;
 mod errors;
 mod events;
 mod eviction;

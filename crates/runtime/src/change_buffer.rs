@@ -11,7 +11,9 @@ mod tests;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use dmq_metadata::{Change, Changes, FeatureLevel, Image, LogIndex, Scope, TopicId, TopicName};
+use dmq_metadata::{
+    Change, Changes, FeatureLevel, Image, LogIndex, Scope, Topic, TopicId, TopicName,
+};
 
 use self::block::Block;
 
@@ -41,6 +43,7 @@ pub struct ChangeRecord {
 pub enum LoggedRow {
     /// A topic or partition change, with the topic's name.
     OfTopic(TopicName, Change),
+    /// Any other change, including that of a deleted topic's partition, which only brokers need.
     Other(Change),
     /// A feature level change.
     Level(FeatureLevel),
@@ -94,7 +97,7 @@ impl ChangeLog {
         entries: impl Iterator<Item = (LogIndex, &'a Changes)>,
     ) {
         let mut names = Names {
-            images: [after, before],
+            images: [before, after],
             written: BTreeMap::new(),
         };
         let mut level = before.feature_level();
@@ -159,6 +162,7 @@ impl LoggedRow {
         };
         let rows = image
             .as_changes()
+            .filter(|change| !matches!(change, Change::PutTopic(topic) if topic.is_deleted()))
             .filter_map(move |change| names.row(&change));
         std::iter::once(Self::Level(image.feature_level())).chain(rows)
     }
@@ -237,17 +241,18 @@ fn first_from(entries: &[Arc<ChangeRecord>], index: LogIndex) -> Option<Arc<Chan
 
 /// Resolves topic names for partition rows and deletions, which carry only the topic ID.
 struct Names<'a> {
+    /// The earlier one first.
     images: [&'a Image; 2],
     /// Topics written between the two images. A topic that was created and then deleted is in
     /// neither image.
-    written: BTreeMap<TopicId, TopicName>,
+    written: BTreeMap<TopicId, Arc<Topic>>,
 }
 
 impl Names<'_> {
     fn learn(&mut self, changes: &Changes) {
         for change in &changes.rows {
             if let Change::PutTopic(topic) = change {
-                self.written.insert(topic.id, topic.name.clone());
+                self.written.insert(topic.id, Arc::clone(topic));
             }
         }
     }
@@ -255,8 +260,11 @@ impl Names<'_> {
     fn row(&self, change: &Change) -> Option<LoggedRow> {
         let name = match change {
             Change::PutTopic(topic) => topic.name.clone(),
-            Change::PutPartition(partition) => self.name(partition.topic_id)?,
-            Change::DeleteTopic(id) => self.name(*id)?,
+            Change::PutPartition(partition) => match self.topic(partition.topic_id)? {
+                topic if topic.is_deleted() => return Some(LoggedRow::Other(change.clone())),
+                topic => topic.name.clone(),
+            },
+            Change::DeleteTopic(id) => self.topic(*id)?.name.clone(),
             Change::DeletePartitions(_)
             | Change::PutDedup(_)
             | Change::DeleteDedup(_)
@@ -272,9 +280,8 @@ impl Names<'_> {
         Some(LoggedRow::OfTopic(name, change.clone()))
     }
 
-    fn name(&self, id: TopicId) -> Option<TopicName> {
+    fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
         let stored = || self.images.iter().find_map(|image| image.topic_by_id(id));
-        let name = self.written.get(&id).or_else(|| Some(&stored()?.name));
-        name.cloned()
+        self.written.get(&id).or_else(stored)
     }
 }

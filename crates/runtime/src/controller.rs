@@ -9,6 +9,7 @@ pub mod balancer;
 pub mod broker_configs;
 mod broker_min_isr;
 mod crashes;
+mod deletions;
 mod history;
 mod holds;
 pub mod jobs;
@@ -95,6 +96,7 @@ impl Controller {
         let mut tasks = vec![
             tokio::spawn(Tenure::each(handle(), record)),
             tokio::spawn(Tenure::each(handle(), balancer::run)),
+            tokio::spawn(Tenure::each(handle(), deletions::run)),
             tokio::spawn(Tenure::each(handle(), registration::run)),
             tokio::spawn(Tenure::each(handle(), noop_writer::run_for_kafka)),
             tokio::spawn(kafka::run(handle(), config.kafka.clone(), driver())),

@@ -136,6 +136,7 @@ mod tests {
             replication_factor: 1,
             created_at: WallTime(0),
             created_index: LogIndex(1),
+            deletion: None,
             configs: TopicConfigs::default(),
         }))
     }

@@ -111,6 +111,7 @@ macro_rules! conformance_tests {
             controller_rows_round_trip
             dropped_events_are_deleted
             related_subjects_round_trip
+            deleted_topics_round_trip
             offline_and_recovering_partitions_round_trip
             kafka_rows_round_trip
             quarantines_round_trip
@@ -162,6 +163,7 @@ macro_rules! sql_conformance_tests {
             dropped_column_is_recreated_after_a_failed_write
             dropped_column_is_recreated_after_an_idle_check
             overview_views_match_the_image
+            views_leave_out_deleted_topics
             views_show_reassignments_leaders_and_under_replication
             under_min_isr_view_caps_the_minimum_and_includes_offline_partitions
             views_show_acls_and_quotas_but_no_credentials

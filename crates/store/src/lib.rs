@@ -46,4 +46,4 @@ pub use store::{
 };
 
 /// The schema version that this binary writes, which is the number of the newest migration.
-pub const SCHEMA_VERSION: u32 = 5;
+pub const SCHEMA_VERSION: u32 = 6;

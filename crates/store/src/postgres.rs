@@ -102,6 +102,10 @@ impl Dialect for Target {
             "ISR departures",
             include_str!("../migrations/postgres/0005_isr_departures.sql"),
         ),
+        (
+            "delayed deletion",
+            include_str!("../migrations/postgres/0006_delayed_deletion.sql"),
+        ),
     ];
     const BEGIN: &'static str = "BEGIN";
     const BEGIN_AUDIT: &'static str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";

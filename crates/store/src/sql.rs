@@ -21,7 +21,9 @@ pub(crate) use self::audit::audit;
 pub(crate) use self::broker_json::{features_text, listeners_text};
 pub(crate) use self::dialect::{Dialect, SqlRow, SqlValue, json};
 pub(crate) use self::error::SqlError;
-pub(crate) use self::kafka_json::{departures_text, directories_text, kafka_text, related_text};
+pub(crate) use self::kafka_json::{
+    definition_text, departures_text, directories_text, kafka_text, related_text,
+};
 pub(crate) use self::row::{
     fingerprint_text, nonce_text, reassignment_lists, settings, signed, stale_settings,
 };

@@ -98,6 +98,10 @@ impl Dialect for DatabaseFile {
             "ISR departures",
             include_str!("../migrations/sqlite/0005_isr_departures.sql"),
         ),
+        (
+            "delayed deletion",
+            include_str!("../migrations/sqlite/0006_delayed_deletion.sql"),
+        ),
     ];
     const BEGIN: &'static str = "BEGIN IMMEDIATE";
     const BEGIN_AUDIT: &'static str = "BEGIN";

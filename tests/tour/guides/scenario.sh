@@ -285,6 +285,19 @@ delete_policies() {
   expect "the policies" '' "$(dmqctl policies list -o name)"
 }
 
+create_invoices() {
+  dmqctl topics create invoices --partitions 1 --replication-factor 1
+}
+
+expect_invoices() {
+  expect "the topics" invoices "$(dmqctl topics list --prefix invoices -o name)"
+}
+
+delete_delay_policy() {
+  dmqctl policies delete '*'
+  expect "the deleted topics" '' "$(dmqctl topics list --deleted -o name)"
+}
+
 add_broker_6() {
   start_broker 6 6
 }

@@ -71,6 +71,28 @@ impl Client {
         Ok(raw.without_body())
     }
 
+    /// Deletes a topic, which can be undeleted for at least `delay_ms`.
+    pub async fn delete_topic_later(
+        &self,
+        name: &str,
+        delay_ms: u64,
+    ) -> Result<Answer<()>, ClientError> {
+        let path = format!("/topics/{name}?delayMs={delay_ms}");
+        Ok(self
+            .submit(Method::DELETE, &path, None::<&()>)
+            .await?
+            .without_body())
+    }
+
+    /// Removes a deleted topic for good.
+    pub async fn purge_topic(&self, id: Uuid) -> Result<Answer<()>, ClientError> {
+        let path = format!("/deleted-topics/id:{id}");
+        Ok(self
+            .submit(Method::DELETE, &path, None::<&()>)
+            .await?
+            .without_body())
+    }
+
     /// Reports the in-sync replicas of a partition. Using the topic ID prevents a delayed report
     /// from changing a recreated topic with the same name.
     pub async fn update_partition_by_id(

@@ -1,5 +1,7 @@
 //! The event history: what was changed, when and by whom.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -103,6 +105,22 @@ pub struct ClusterEvent {
     pub evidence: Option<String>,
     /// The config that was changed, if any.
     pub config: Option<ChangedConfig>,
+    /// The topic that was deleted. Omitted for other events, and below feature level 11.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<TopicDefinition>,
+}
+
+/// What it takes to create a topic again. With a `topicName`, it is a body for `POST /topics`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct TopicDefinition {
+    /// Number of partitions.
+    pub num_partitions: u32,
+    /// Replica count of partition 0.
+    pub replication_factor: u32,
+    /// The topic's config overrides, without the lists of throttled replicas.
+    pub configs: BTreeMap<String, String>,
 }
 
 /// The values of a config before and after a change. Both are `null` if it is sensitive.

@@ -26,6 +26,10 @@ pub struct TopicPolicy {
     /// Whether the topics are protected from deletion, a shorter retention and losing compaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protected: Option<bool>,
+    /// For how many milliseconds a deleted topic can be undeleted, up to 7 days. 0 lifts the delay of
+    /// a less specific policy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletion_delay_ms: Option<u64>,
 }
 
 /// Response to `GET /topic-policies`.

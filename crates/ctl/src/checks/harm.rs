@@ -66,13 +66,26 @@ impl Harm {
     }
 }
 
-pub(crate) fn of_deletion(topic: &str, partitions: u32) -> Harm {
+pub(crate) fn of_deletion(topic: &str, partitions: u32, delay_ms: u64) -> Harm {
+    let destruction = destruction(topic, partitions);
+    Harm::to_records(match delay_ms {
+        0 => format!("deleting {destruction}"),
+        _ => format!(
+            "deleting {destruction} after {}, and stops its clients now",
+            exact_period(delay_ms)
+        ),
+    })
+}
+
+pub(crate) fn of_purge(topic: &str, partitions: u32) -> Harm {
+    Harm::to_records(format!("purging {}", destruction(topic, partitions)))
+}
+
+fn destruction(topic: &str, partitions: u32) -> String {
     let internal = INTERNAL_TOPICS.iter().find(|(name, _)| *name == topic);
     let loss = internal.map_or("all its records", |(_, loss)| loss);
     let partitions = counted(partitions, "partition");
-    Harm::to_records(format!(
-        "deleting topic {topic} ({partitions}) destroys {loss}"
-    ))
+    format!("topic {topic} ({partitions}) destroys {loss}")
 }
 
 pub(crate) fn is_coordinator_topic(topic: &str) -> bool {

@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn check_names_the_cluster_and_only_a_complete_size() {
-        let (harm, mut size) = (harm::of_deletion("t", 2), TopicSize::default());
+        let (harm, mut size) = (harm::of_deletion("t", 2, 0), TopicSize::default());
         (size.bytes, size.partition_bytes) = (3_000, vec![Some(1_000), Some(2_000)]);
         assert_eq!(
             check("prod", &harm, bytes_of_topic(&size).as_deref()),

@@ -269,7 +269,8 @@ async fn unregister(
     ensure!(
         force || broker.only_copies == 0,
         "broker {id} holds the only complete copy of {}, whose records would be \
-         lost\nRun `brokers drain {id}` first, or add --force if its data is gone for good.",
+         lost\nRun `brokers drain {id}` first, and purge any deleted topic that it leaves behind. Add \
+         --force if its data is gone for good.",
         counted(broker.only_copies, "partition")
     );
     let is_in_use = !broker.fenced && broker.replicas > 0;

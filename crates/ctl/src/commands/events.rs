@@ -228,12 +228,27 @@ fn cells(event: &ClusterEvent) -> [String; 5] {
     let job = event.job_id.filter(|_| !is_about_job);
     let job = job.map_or_default(|id| format!(", in job {id}"));
     let evidence = event.evidence.as_ref().map(|text| format!(": {text}"));
+    let topic = event.topic.as_ref().map_or_default(|topic| {
+        let configs = topic
+            .configs
+            .iter()
+            .map(|(name, value)| format!(", {name}={value:?}"));
+        format!(
+            ", replication factor {}{}",
+            topic.replication_factor,
+            configs.collect::<String>()
+        )
+    });
     [
         event.id.clone(),
         time(event.time_ms),
         event.kind.clone(),
         event.actor.clone(),
-        format!("{}{job}{}", event.message, evidence.unwrap_or_default()),
+        format!(
+            "{}{job}{}{topic}",
+            event.message,
+            evidence.unwrap_or_default()
+        ),
     ]
 }
 

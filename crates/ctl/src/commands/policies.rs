@@ -52,6 +52,9 @@ pub(crate) struct Set {
     #[arg(long, value_name = "BOOL", group = "change")]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     protected: Option<bool>,
+    /// Delay deletions by this duration, such as 1d, during which `topics undelete` undoes them.
+    #[arg(long, value_name = "DURATION", group = "change", value_parser = milliseconds)]
+    deletion_delay: Option<u64>,
     /// Remove a field from the policy. Can be repeated.
     #[arg(long, value_name = "FIELD", group = "change", value_delimiter = ',')]
     unset: Vec<Field>,
@@ -67,6 +70,7 @@ enum Field {
     MinRetention,
     MaxPartitions,
     Protected,
+    DeletionDelay,
 }
 
 impl Command {
@@ -127,6 +131,8 @@ impl Set {
             &mut policy.max_partitions,
         )?;
         self.edit(Field::Protected, self.protected, &mut policy.protected)?;
+        let delay = &mut policy.deletion_delay_ms;
+        self.edit(Field::DeletionDelay, self.deletion_delay, delay)?;
         policy.pattern.clear();
         ensure!(
             policy != TopicPolicy::default(),
@@ -219,20 +225,22 @@ fn table(policies: &[TopicPolicy]) -> Table {
         vec![
             policy.pattern.clone(),
             or_dash(policy.protected),
+            or_dash(policy.deletion_delay_ms.map(exact_period)),
             or_dash(policy.min_replicas),
             or_dash(policy.min_insync_replicas),
             or_dash(policy.min_retention_ms.map(exact_period)),
             or_dash(policy.max_partitions),
         ]
     });
-    let headings = "PATTERN PROTECTED MIN-REPLICAS MIN-ISR MIN-RETENTION MAX-PARTITIONS";
+    let headings =
+        "PATTERN PROTECTED DELETION-DELAY MIN-REPLICAS MIN-ISR MIN-RETENTION MAX-PARTITIONS";
     Table::new(headings, "", rows)
 }
 
 /// Unlike `units::duration`, this does not cap a long duration, which would weaken the policy.
-fn milliseconds(text: &str) -> Result<u64, &'static str> {
+pub(super) fn milliseconds(text: &str) -> Result<u64, &'static str> {
     // A bare number could mean milliseconds, as in `retention.ms`, or seconds, as in other flags.
-    if text.trim().parse::<u64>().is_ok() {
+    if text.trim().parse::<u64>().is_ok_and(|number| number > 0) {
         return Err("add a unit, as in 12h or 7d");
     }
     let seconds = dmq_settings::units::duration_in(text, 1_000)?;

@@ -3,6 +3,7 @@
 mod alter;
 mod assignment;
 mod delete;
+mod deleted;
 mod show;
 
 use anyhow::Context as _;
@@ -16,6 +17,7 @@ use http::HeaderValue;
 use self::alter::Alter;
 use self::assignment::ReplicaLists;
 use self::delete::Delete;
+use self::deleted::Purge;
 use crate::commands::configs::setting;
 use crate::commands::topic_lookup::{get, name};
 use crate::connect::{Connection, Freshness};
@@ -29,6 +31,9 @@ pub(crate) enum Command {
         /// Show only topics whose names start with this prefix.
         #[arg(long, value_parser = name)]
         prefix: Option<String>,
+        /// List the deleted topics that can still be undeleted, with the time left.
+        #[arg(long)]
+        deleted: bool,
     },
     /// Describe a topic and its partitions.
     #[command(alias = "describe")]
@@ -43,6 +48,10 @@ pub(crate) enum Command {
     Alter(Alter),
     /// Delete a topic and all its records.
     Delete(Delete),
+    /// Bring back a topic whose deletion is delayed, with its records and consumer offsets.
+    Undelete(Write),
+    /// End the delay of a deleted topic, which frees its name and disk space. Requires the admin role.
+    Purge(Purge),
 }
 
 #[derive(clap::Args)]
@@ -88,13 +97,19 @@ fn key(text: &str) -> Result<HeaderValue, &'static str> {
 impl Command {
     pub(crate) async fn run(self, connection: Connection, format: Format) -> anyhow::Result<()> {
         match self {
-            Self::List { prefix } => {
+            Self::List {
+                prefix,
+                deleted: true,
+            } => deleted::list(&connection, &prefix.unwrap_or_default(), format).await,
+            Self::List { prefix, .. } => {
                 show::list(&connection, &prefix.unwrap_or_default(), format).await
             }
             Self::Get { name } => show::get(&connection, &name, format).await,
             Self::Create(args) => create(connection, args, format).await,
             Self::Alter(alter) => Box::pin(alter.run(&connection, format)).await,
             Self::Delete(delete) => delete.run(connection, format).await,
+            Self::Undelete(write) => deleted::undelete(connection, write, format).await,
+            Self::Purge(purge) => purge.run(connection, format).await,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use dmq_metadata::kafka::has_configs_of_deletion;
 use dmq_metadata::min_isr::PastCopies;
 use dmq_metadata::{
     BrokerId, ConfigSpec, Image, MIN_INSYNC_REPLICAS, Policies, Scope, min_isr, throttle,
@@ -185,8 +186,27 @@ pub(super) fn unsent(image: &Image, backup: Option<&Image>, past: &PastCopies) -
     lines.extend(quarantines.map(|(id, _)| {
         format!("warning: broker {id} is released; quarantine it again if it is still sick")
     }));
+    lines.extend(deletions(image));
     lines.extend(moves(image, backup, past));
     lines
+}
+
+fn deletions(image: &Image) -> impl Iterator<Item = String> {
+    let deleted = list(image.deleted_topics().map(|topic| &topic.name));
+    let deleted = (!deleted.is_empty())
+        .then(|| format!("these deleted topics can be undeleted for 7 more days: {deleted}"));
+    let overridden = image
+        .topics()
+        .filter(|topic| has_configs_of_deletion(topic));
+    let overridden = list(overridden.map(|topic| &topic.name));
+    let overridden = (!overridden.is_empty()).then(|| {
+        format!(
+            "warning: brokers have only the configs of a delayed deletion for these topics, so their \
+             records will never expire: {overridden}. Once they are live, reset retention.ms, \
+             retention.bytes and both compaction lags"
+        )
+    });
+    deleted.into_iter().chain(overridden)
 }
 
 fn moves(image: &Image, backup: Option<&Image>, past: &PastCopies) -> Vec<String> {

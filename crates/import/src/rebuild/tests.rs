@@ -389,7 +389,7 @@ fn configs_that_an_older_broker_does_not_know_are_kept_with_their_topic() {
         let (mut older, mut copies) = (Quorum::of(older.image), Copies::new());
         if is_recreated {
             let topic = TopicRef::Name("orders".parse().unwrap());
-            older.run(Command::DeleteTopic(DeleteTopic { topic }));
+            older.run(Command::DeleteTopic(DeleteTopic::new(topic)));
             older.create("orders", 1);
         }
         copies.add(older_id, &older);
@@ -484,7 +484,7 @@ fn losses_list_what_an_old_backup_would_undo() {
     assert_eq!(none.matches(": 0").count(), 5, "{none}");
 
     let topic = TopicRef::Name("again".parse().unwrap());
-    quorum.run(Command::DeleteTopic(DeleteTopic { topic }));
+    quorum.run(Command::DeleteTopic(DeleteTopic::new(topic)));
     quorum.create("again", 1);
     quorum.run(Command::FenceBroker(quorum.session(1)));
     quorum.set("orders", "retention.ms", "-1");
@@ -509,6 +509,21 @@ fn losses_list_what_an_old_backup_would_undo() {
     ] {
         assert!(losses.contains(part), "no `{part}` in: {losses}");
     }
+}
+
+#[test]
+fn rebuild_keeps_a_topic_deleted_and_reports_its_lost_configs() {
+    let (mut quorum, mut copies) = (Quorum::new(9_000), Copies::new());
+    quorum.run(dmq_metadata::fixtures::delete_later("orders", 60_000));
+    copies.add(1, &quorum);
+    let image = copies.rebuild().cluster.image;
+    assert_eq!(image.brokers().count(), quorum.image.brokers().count());
+    assert_eq!(image.counts().deleted_topics, 1);
+    let report = super::report::unsent(&image, None, &PastCopies::default()).concat();
+    assert!(report.contains("never expire: orders."), "{report}");
+    let mut rebuilt = Quorum::restored(image);
+    rebuilt.run(dmq_metadata::fixtures::undelete("orders"));
+    assert_eq!(rebuilt.image.counts().offline_partitions, 0);
 }
 
 #[test]

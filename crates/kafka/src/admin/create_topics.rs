@@ -220,6 +220,7 @@ fn result(
         replication_factor: created.replication_factor,
         created_at: WallTime::default(),
         created_index: LogIndex::default(),
+        deletion: None,
         configs,
     };
     let configs = of_topic(image, &topic).into_iter().map(|config| {

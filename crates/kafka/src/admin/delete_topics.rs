@@ -50,7 +50,7 @@ pub(crate) fn delete_topics(
             admitted = authorize(image, access, &mut target);
         }
         let topic = admitted.and_then(|()| reference(&target));
-        let operation = topic.map(|topic| Operation::DeleteTopic(DeleteTopic { topic }));
+        let operation = topic.map(|topic| Operation::DeleteTopic(DeleteTopic::new(topic)));
         (target, operation)
     };
     let items = distinct(targets, Clone::clone).into_iter().map(item);

@@ -1,6 +1,7 @@
 //! Translates change sets and images to Kafka's records, in the versions that `metadata.version` 25
 //! uses. Feature level 6 freezes their number, order and content.
 
+mod brokers;
 mod fields;
 mod security;
 
@@ -9,20 +10,20 @@ use std::borrow::Cow;
 use bytes::BufMut;
 use dmq_metadata::kafka::{self, KafkaValue, Span, Voter};
 use dmq_metadata::{
-    Broker, BrokerId, Change, DirectoryId, FeatureLevel, Image, LeaderRecovery, Partition,
-    Property, Scope, Topic, TopicId,
+    Broker, BrokerId, Change, FeatureLevel, Image, LeaderRecovery, Partition, Property, Scope,
+    Topic, TopicId,
 };
 use uuid::Uuid;
 
 pub(crate) use self::fields::put_varint;
 use self::fields::{put_length, put_nullable_string, put_string, put_tags};
 pub(crate) use self::security::Security;
-use super::{int32, int64};
+use super::int32;
 
 /// Kafka's ID for a replica whose log directory is not known yet.
 const UNASSIGNED_DIRECTORY: Uuid = Uuid::from_u128(1);
-/// The listener under which the address of a broker that registered over REST appears.
-const PLAINTEXT: &str = "PLAINTEXT";
+/// Kafka's ID for the leader of a partition that has none.
+const NO_BROKER: i32 = -1;
 
 // Kafka's config resource types.
 const TOPIC: u8 = 2;
@@ -34,6 +35,9 @@ const GROUP: u8 = 32;
 pub(crate) enum Record<'a> {
     RegisterBroker(&'a Broker),
     UnregisterBroker(BrokerId),
+    /// See [`Image::has_placeholder_broker`].
+    RegisterPlaceholder,
+    UnregisterPlaceholder,
     Topic(&'a Topic),
     Partition(&'a Partition),
     /// A value of `None` deletes the config.
@@ -66,6 +70,7 @@ pub(super) fn of_entry<'a>(
 ) -> Option<Vec<Record<'a>>> {
     let mut records = Vec::with_capacity(span.repeated.len() + rows.len() + 2);
     let mut edits = span.topics.iter();
+    records.extend((span.placeholder == Some(true)).then_some(Record::RegisterPlaceholder));
     for row in span.repeated.iter().chain(rows) {
         let Change::PutTopic(topic) = row else {
             records.push(of_row(level, row)?);
@@ -78,6 +83,7 @@ pub(super) fn of_entry<'a>(
             records.push(topic_config(topic, name, value.as_deref().map(Cow::from)));
         }
     }
+    records.extend((span.placeholder == Some(false)).then_some(Record::UnregisterPlaceholder));
     if records.is_empty() {
         records.push(Record::NoOp);
     } else if kafka::is_transaction(records.len(), &span.repeated) {
@@ -140,6 +146,9 @@ pub(crate) fn of_image(image: &Image, mut emit: impl FnMut(&Record<'_>)) {
     emit(&Record::Voters(voters.collect()));
     for (name, level) in image.kafka_features() {
         emit(&Record::FeatureLevel(name, level));
+    }
+    if image.has_placeholder_broker() {
+        emit(&Record::RegisterPlaceholder);
     }
     for broker in image.brokers() {
         emit(&Record::RegisterBroker(broker));
@@ -207,14 +216,11 @@ impl Record<'_> {
     /// version, and a control record with its version. Both end with their tagged fields.
     pub(super) fn write(&self, out: &mut Vec<u8>) {
         match self {
-            Self::RegisterBroker(broker) => return put_broker(out, broker),
+            Self::RegisterBroker(broker) => return brokers::put_registration(out, broker),
             Self::Partition(partition) => return put_partition(out, partition),
-            Self::UnregisterBroker(id) => {
-                out.put_slice(&[1, 1, 0]);
-                out.put_i32(int32(id.0));
-                // The change has no broker epoch, and brokers do not read it.
-                out.put_i64(-1);
-            }
+            Self::UnregisterBroker(id) => brokers::put_removal(out, int32(id.0)),
+            Self::RegisterPlaceholder => brokers::put_placeholder(out),
+            Self::UnregisterPlaceholder => brokers::put_removal(out, NO_BROKER),
             Self::Topic(topic) => {
                 out.put_slice(&[1, 2, 0]);
                 put_string(out, topic.name.as_str());
@@ -286,68 +292,6 @@ fn put_voters(out: &mut Vec<u8>, voters: &[(i32, Voter)]) {
     }
 }
 
-fn put_broker(out: &mut Vec<u8>, broker: &Broker) {
-    let registration = broker.kafka.as_deref();
-    let online = registration.map_or(&[][..], |registration| &registration.directories);
-    let cordoned = registration.map_or(&[][..], |registration| &registration.cordoned);
-    // Version 4 adds cordons, which exist only once every broker can read it.
-    out.put_slice(&[1, 0, if cordoned.is_empty() { 3 } else { 4 }]);
-    out.put_i32(int32(broker.id.0));
-    out.put_u8(0); // The broker is not migrating from ZooKeeper.
-    out.put_slice(broker.incarnation.unwrap_or_default().0.as_bytes());
-    out.put_i64(int64(broker.epoch.0));
-
-    // A registration over REST has a main address that is not among its listeners.
-    let mut names = broker.listeners.iter().map(|listener| &listener.name);
-    let adds_address = registration.is_none() && names.all(|name| name.as_str() != PLAINTEXT);
-    put_length(out, broker.listeners.len() + usize::from(adds_address));
-    if adds_address {
-        put_endpoint(out, PLAINTEXT, broker.host.as_str(), broker.port, PLAINTEXT);
-    }
-    for listener in &broker.listeners {
-        let (name, host) = (listener.name.as_str(), listener.host.as_str());
-        let protocol = listener.security_protocol.as_str();
-        put_endpoint(out, name, host, listener.port, protocol);
-    }
-
-    let features = registration.map_or(&[][..], |registration| &registration.features);
-    put_length(out, features.len());
-    for feature in features {
-        put_string(out, &feature.name);
-        out.put_i16(feature.min);
-        out.put_i16(feature.max);
-        put_tags(out, &[]);
-    }
-    put_nullable_string(out, broker.rack.as_ref().map(dmq_metadata::Rack::as_str));
-    // Leaders keep a broker out of their ISRs for either flag, but only the first hides it from
-    // clients. This record replaces the registration, so it also clears them.
-    out.put_u8(broker.appears_fenced().into());
-    out.put_u8(broker.appears_shutting_down().into());
-
-    let tagged = |directories: &[DirectoryId]| {
-        let mut field = Vec::new();
-        if !directories.is_empty() {
-            put_length(&mut field, directories.len());
-            field.extend(directories.iter().flat_map(|id| id.0.into_bytes()));
-        }
-        field
-    };
-    put_tags(out, &[&tagged(online), &tagged(cordoned)]);
-}
-
-fn put_endpoint(out: &mut Vec<u8>, name: &str, host: &str, port: u16, protocol: &str) {
-    put_string(out, name);
-    put_string(out, host);
-    out.put_u16(port);
-    out.put_i16(match protocol {
-        "SSL" => 1,
-        "SASL_PLAINTEXT" => 2,
-        "SASL_SSL" => 3,
-        _ => 0,
-    });
-    put_tags(out, &[]);
-}
-
 fn put_partition(out: &mut Vec<u8>, partition: &Partition) {
     let reassignment = partition.reassignment.as_deref();
     let adding = reassignment.map(dmq_metadata::Reassignment::adding);
@@ -358,7 +302,7 @@ fn put_partition(out: &mut Vec<u8>, partition: &Partition) {
     put_brokers(out, &partition.isr);
     put_brokers(out, &partition.removing());
     put_brokers(out, &adding.unwrap_or_default());
-    out.put_i32(partition.leader.map_or(-1, |leader| int32(leader.0)));
+    out.put_i32(partition.leader.map_or(NO_BROKER, |leader| int32(leader.0)));
     out.put_i32(int32(partition.leader_epoch.0));
     out.put_i32(int32(partition.partition_epoch.0));
     put_length(out, partition.replicas.len());

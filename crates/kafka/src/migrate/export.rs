@@ -128,6 +128,7 @@ impl Export {
                 quarantine: None,
                 ..Broker::clone(broker)
             })),
+            Record::RegisterPlaceholder => {}
             Record::SnapshotFooter => {
                 writer.push(&Record::ProducerIds(next_producer_id));
                 writer.push(record);

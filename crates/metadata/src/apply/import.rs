@@ -231,14 +231,18 @@ impl Builder {
 
     /// Returns the feature level of the finished image. A broker that registered over REST could
     /// not register again at a level that it does not support, so it gets the lowest. A topic
-    /// policy proves that it has supported a higher one.
+    /// policy or a delayed deletion proves that it has supported a higher one.
     fn level(&self) -> FeatureLevel {
         let has_policies = self
             .image
             .configs_in(&Scope::TopicPolicies)
             .next()
             .is_some();
-        if has_policies || self.image.brokers().all(|broker| broker.kafka.is_some()) {
+        let has_deletions = self.image.topics().any(|topic| topic.deletion.is_some());
+        if has_policies
+            || has_deletions
+            || self.image.brokers().all(|broker| broker.kafka.is_some())
+        {
             self.level_max
         } else {
             FeatureLevel::MIN

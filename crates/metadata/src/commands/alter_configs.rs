@@ -174,6 +174,10 @@ impl AlterConfigs {
 
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         let mut decision = self.evaluate(context)?;
+        // Only the controller edits a deleted topic, to undo what it has set for a move.
+        if let ConfigResource::Topic(topic) = &self.resource {
+            context.topic(topic)?;
+        }
         self.check_policies(context.image, &decision.changes)?;
         decision.changes.extend(undo::disown(context.image, self)?);
         Ok(decision)
@@ -186,7 +190,7 @@ impl AlterConfigs {
         }
         self.check_by(Rules::of(context.image))?;
         let (changed, mut changes) = match &self.resource {
-            ConfigResource::Topic(topic) => self.of_topic(context, context.topic(topic)?)?,
+            ConfigResource::Topic(topic) => self.of_topic(context, context.stored_topic(topic)?)?,
             ConfigResource::Scope(scope) => self.of_scope(context.image, scope)?,
         };
         if changed.contains(&MIN_INSYNC_REPLICAS) {

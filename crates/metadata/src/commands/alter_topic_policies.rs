@@ -42,6 +42,7 @@ impl Body for AlterTopicPolicies {
             min_retention_ms: Some(86_400_000),
             max_partitions: Some(100),
             protected: Some(true),
+            deletion_delay_ms: Some(3_600_000),
         }];
         let delete = vec!["orders".to_owned()];
         Some((Self { set, delete }, Reply::ConfigsAltered(2)))

@@ -114,7 +114,7 @@ impl AssignDirectories {
         assignment: &DirectoryAssignment,
     ) -> Result<Option<Arc<Partition>>, Rejection> {
         let (image, broker) = (context.image, self.broker_id);
-        let topic = context.topic(&TopicRef::Id(assignment.topic_id))?;
+        let topic = context.stored_topic(&TopicRef::Id(assignment.topic_id))?;
         let old = context.partition(topic, assignment.partition_id)?;
         if !old.is_replica(broker) {
             let code = RejectionCode::InvalidReplicaAssignment;

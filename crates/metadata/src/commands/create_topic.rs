@@ -96,6 +96,7 @@ impl CreateTopic {
             created_at: context.wall_clock,
             created_index: context.index,
             configs,
+            deletion: None,
         };
         if context.image.feature_level() >= FeatureLevel::DATA_PROTECTION {
             let given: Vec<&str> = topic.configs.iter().map(|(name, _)| name).collect();
@@ -135,6 +136,11 @@ impl CreateTopic {
     fn check_unique(&self, image: &Image) -> Result<(), Rejection> {
         let exists = RejectionCode::TopicAlreadyExists;
         if let Some(topic) = image.colliding_topic(&self.name) {
+            // Many tools take `TOPIC_ALREADY_EXISTS` for success, and would go on without a topic.
+            if topic.is_deleted() {
+                let (code, rule) = (RejectionCode::PolicyViolation, topic.explain_deletion());
+                return Err(Rejection::new(code, "topicName", &self.name, &rule));
+            }
             if topic.name == self.name {
                 let rule = format!("the topic already exists with ID {}", topic.id);
                 return Err(Rejection::new(exists, "topicName", &self.name, &rule));

@@ -78,22 +78,23 @@ impl<'a> Context<'a> {
         Err(Rejection::new(code, "command", "for Kafka", rule))
     }
 
-    /// Looks up a topic, and rejects the command if it does not exist.
-    pub(super) fn topic(&self, topic: &TopicRef) -> Result<&'a Arc<Topic>, Rejection> {
-        self.image.topic(topic).ok_or_else(|| match topic {
-            TopicRef::Name(name) => Rejection::new(
-                RejectionCode::UnknownTopicOrPartition,
-                "topicName",
-                name,
-                "there is no such topic",
-            ),
-            TopicRef::Id(id) => Rejection::new(
-                RejectionCode::UnknownTopicId,
-                "topicId",
-                id,
-                "there is no topic with this ID",
-            ),
-        })
+    /// Looks up a topic, and rejects the command if it does not exist or is deleted.
+    pub(super) fn topic(&self, reference: &TopicRef) -> Result<&'a Arc<Topic>, Rejection> {
+        let topic = self.stored_topic(reference)?;
+        if topic.is_deleted() {
+            return Err(unknown_topic(reference, &topic.explain_deletion()));
+        }
+        Ok(topic)
+    }
+
+    /// Like [`Self::topic`], but also finds a deleted topic that has not been purged.
+    pub(super) fn stored_topic(&self, topic: &TopicRef) -> Result<&'a Arc<Topic>, Rejection> {
+        let rule = match topic {
+            TopicRef::Name(_) => "there is no such topic",
+            TopicRef::Id(_) => "there is no topic with this ID",
+        };
+        let found = self.image.topic(topic);
+        found.ok_or_else(|| unknown_topic(topic, rule))
     }
 
     /// Looks up a partition, and rejects the command if it does not exist.
@@ -132,6 +133,16 @@ impl<'a> Context<'a> {
         let rule = format!("the current epoch of broker {id} is {current}");
         let code = RejectionCode::StaleBrokerEpoch;
         Err(Rejection::new(code, "brokerEpoch", epoch, &rule))
+    }
+}
+
+fn unknown_topic(topic: &TopicRef, rule: &str) -> Rejection {
+    match topic {
+        TopicRef::Name(name) => {
+            let code = RejectionCode::UnknownTopicOrPartition;
+            Rejection::new(code, "topicName", name, rule)
+        }
+        TopicRef::Id(id) => Rejection::new(RejectionCode::UnknownTopicId, "topicId", id, rule),
     }
 }
 

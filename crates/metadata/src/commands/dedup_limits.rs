@@ -28,8 +28,8 @@ enum Priority {
     /// An ISR update. Its epochs make duplicates harmless, so it does not need a record.
     Optional,
     Normal,
-    /// A topic deletion, or a broker registration or removal. A flood of other writes must not
-    /// block these.
+    /// A topic deletion or undelete, or a broker registration or removal. A flood of other writes
+    /// must not block these.
     Repair,
     Admin,
 }
@@ -41,9 +41,10 @@ impl Priority {
             Command::UpdatePartition(_) => Self::Optional,
             Command::Batch(batch) if batch.operations.iter().all(is_report) => Self::Optional,
             _ if is_admin => Self::Admin,
-            Command::DeleteTopic(_) | Command::RegisterBroker(_) | Command::UnregisterBroker(_) => {
-                Self::Repair
-            }
+            Command::DeleteTopic(_)
+            | Command::UndeleteTopic(_)
+            | Command::RegisterBroker(_)
+            | Command::UnregisterBroker(_) => Self::Repair,
             _ => Self::Normal,
         }
     }

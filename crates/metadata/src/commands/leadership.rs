@@ -51,6 +51,7 @@ impl Command {
             | Self::UnfenceBrokers(_)
             | Self::ShutDownBroker(_)
             | Self::AssignDirectories(_)
+            | Self::UndeleteTopic(_)
             | Self::FailDirectories(_) => true,
             // A reassignment may be waiting only for the minimum ISR.
             Self::AlterConfigs(alter) => alter.edits_min_isr(),
@@ -61,9 +62,12 @@ impl Command {
             Self::Transaction(it) => any(&it.then) || any(&it.otherwise),
             Self::EditMoveJob(it) => any(&it.transaction.then) || any(&it.transaction.otherwise),
             // An adoption moves leadership to where the held brokers already have it.
+            // A delayed deletion leaves no leader to match.
             Self::AdoptReplicas(_)
             | Self::CreateTopic(_)
             | Self::DeleteTopic(_)
+            | Self::PurgeTopic(_)
+            | Self::ExpireDeletions(_)
             | Self::CreatePartitions(_)
             | Self::SetFeatureLevel(_)
             | Self::SetFlags(_)

@@ -199,9 +199,11 @@ impl<'a> Sequence<'a> {
 /// Returns the number of partitions that an operation deletes or inspects without writing them.
 fn visited(image: &Image, operation: &Operation, decision: &Decision) -> usize {
     match operation {
-        Operation::DeleteTopic(delete) => image
-            .topic(&delete.topic)
-            .map_or(0, |topic| topic.partition_count as usize),
+        Operation::DeleteTopic(delete) => {
+            let topic = image.topic(&delete.topic);
+            let all = topic.map_or(0, |topic| topic.partition_count as usize);
+            all.saturating_sub(partitions_of(decision).len())
+        }
         Operation::AlterConfigs(alter) if !decision.changes.is_empty() => {
             alter.affected_partitions(image).len()
         }

@@ -179,16 +179,16 @@ impl Comparison {
 impl Subject {
     fn value(&self, image: &Image) -> Option<String> {
         let partition = |topic, number: &PartitionId| -> Option<&Partition> {
-            Some(image.partition(image.topic(topic)?.id, *number)?)
+            Some(image.partition(image.live_topic(topic)?.id, *number)?)
         };
         Some(match self {
             Self::CreatedIndex(topic) => image
-                .topic(topic)
+                .live_topic(topic)
                 .map_or(0, |topic| topic.created_index.0)
                 .to_string(),
-            Self::PartitionCount(topic) => image.topic(topic)?.partition_count.to_string(),
+            Self::PartitionCount(topic) => image.live_topic(topic)?.partition_count.to_string(),
             Self::Setting(topic, name) => {
-                let value = image.topic_setting(image.topic(topic)?, name)?;
+                let value = image.topic_setting(image.live_topic(topic)?, name)?;
                 let comparable = ConfigSpec::of_topic(name)?.comparable(name, value);
                 comparable.unwrap_or_else(|_| value.to_owned())
             }

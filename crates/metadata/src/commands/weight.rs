@@ -2,8 +2,8 @@
 //! keep such work from piling up in front of brokers' commands. It never affects an outcome.
 
 use super::{
-    AlterConfigs, Command, ConfigResource, CreateTopic, Operation, PARTITIONS_PER_COMMAND_MAX,
-    TopicLayout,
+    AlterConfigs, Command, ConfigResource, CreateTopic, DeleteTopic, Operation,
+    PARTITIONS_PER_COMMAND_MAX, PurgeTopic, TopicLayout, UndeleteTopic,
 };
 use crate::image::Image;
 use crate::rows::topic::TopicRef;
@@ -42,7 +42,9 @@ impl Command {
                 it.edit.weight() + all(&it.transaction.then).max(all(&it.transaction.otherwise))
             }
             Self::CreateTopic(create) => created(create),
-            Self::DeleteTopic(delete) => partitions(&delete.topic, image),
+            Self::DeleteTopic(DeleteTopic { topic, .. })
+            | Self::UndeleteTopic(UndeleteTopic { topic })
+            | Self::PurgeTopic(PurgeTopic { topic }) => partitions(topic, image),
             Self::CreatePartitions(create) => create.count as usize,
             Self::AlterConfigs(alter) => altered(alter, image),
             Self::AlterAcls(it) => SECURITY_ROWS * (it.create.len() + it.delete.len()),
@@ -52,7 +54,7 @@ impl Command {
             Self::DropReplicas(it) => it.confirmations.len(),
             Self::RecordGaps(gaps) => gaps.replicas.len(),
             Self::SetCeilings(set) => set.replicas.len(),
-            Self::UnregisterBroker(_) => UNBOUNDED,
+            Self::UnregisterBroker(_) | Self::ExpireDeletions(_) => UNBOUNDED,
             _ => 0,
         };
         1 + rows

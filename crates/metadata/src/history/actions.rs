@@ -7,16 +7,16 @@ mod jobs;
 mod leaders;
 mod partitions;
 mod properties;
+mod topics;
 
 use std::collections::BTreeMap;
 
 pub(super) use self::leaders::LeaderChanges;
-use super::frozen;
 use crate::commands::envelope::Envelope;
 use crate::commands::{Command, Decision};
 use crate::image::Image;
 use crate::rows::changes::Change;
-use crate::rows::events::{ConfigChange, EventKind, EventSubject};
+use crate::rows::events::{ConfigChange, EventKind, EventSubject, TopicDefinition};
 use crate::rows::ids::{FeatureLevel, JobId, LogIndex, TopicId, WallTime};
 use crate::rows::log_ends::Coverage;
 use crate::rows::moves::MoveJob;
@@ -42,6 +42,7 @@ pub struct Action {
     pub(super) message: Option<String>,
     pub(crate) job: Option<JobId>,
     pub(crate) config: Option<ConfigChange>,
+    pub(super) topic: Option<Box<TopicDefinition>>,
     pub(crate) names: Names,
     /// How many partitions it creates, deletes or changes.
     pub(crate) partitions: usize,
@@ -117,6 +118,7 @@ impl Action {
             message: None,
             job: None,
             config: None,
+            topic: None,
             names: Names::default(),
             partitions: 0,
             coverage: None,
@@ -238,37 +240,6 @@ impl<'a> Collector<'a> {
     fn topic(&self, id: TopicId) -> Option<&'a Topic> {
         let stored = || self.before.topic_by_id(id).map(|topic| &**topic);
         self.topics.get(&id).copied().or_else(stored)
-    }
-
-    fn add_for_topic(&mut self, kind: EventKind, topic: &Topic) {
-        let subject = EventSubject::Topic(topic.name.clone());
-        let action = self.add(kind, subject, topic.name.to_string());
-        action.partitions = topic.partition_count as usize;
-        match kind {
-            // Events of their own would let new topics displace the changes of configs.
-            EventKind::TopicCreated => action.evidence = frozen::topic_configs(topic),
-            EventKind::TopicDeleted => action.evidence = frozen::deleted_topic(topic.id),
-            _ => {}
-        }
-    }
-
-    fn put_topic(&mut self, new: &'a Topic) {
-        match self.topic(new.id) {
-            None => self.add_for_topic(EventKind::TopicCreated, new),
-            Some(old) => {
-                if new.partition_count > old.partition_count {
-                    self.add_for_topic(EventKind::PartitionsAdded, new);
-                }
-                self.change_topic_configs(old, new);
-            }
-        }
-        self.topics.insert(new.id, new);
-    }
-
-    fn delete_topic(&mut self, id: TopicId) {
-        if let Some(topic) = self.topic(id) {
-            self.add_for_topic(EventKind::TopicDeleted, topic);
-        }
     }
 
     /// The groups that go with their topic have no event of their own.

@@ -117,7 +117,7 @@ mod tests {
 
     fn deletion(name: &str) -> Operation {
         let topic = by_name(name);
-        Operation::DeleteTopic(DeleteTopic { topic })
+        Operation::DeleteTopic(DeleteTopic::new(topic))
     }
 
     #[test]

@@ -68,6 +68,10 @@ pub(super) fn with_leaders(message: &str, changes: LeaderChanges) -> String {
     format!("{message} ({})", parts.collect::<Vec<_>>().join(", "))
 }
 
+pub(super) fn with_delay(deletion: &str, delay_ms: u64) -> String {
+    format!("{deletion}, which can be undone for {}", duration(delay_ms))
+}
+
 fn config(subject: &EventSubject, change: &ConfigChange) -> String {
     let name = change.name.escape_debug();
     let value = |value: &Option<String>| {

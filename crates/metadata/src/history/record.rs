@@ -123,6 +123,7 @@ fn event(action: &Action, time: WallTime) -> Arc<Event> {
         message: one_line(&message::of(action), MESSAGE_BYTES_MAX),
         evidence: one_line(&action.evidence, EVIDENCE_BYTES_MAX),
         config: action.config.clone(),
+        topic: action.topic.clone(),
     })
 }
 

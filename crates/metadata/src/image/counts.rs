@@ -15,9 +15,9 @@ pub struct Counts {
     pub topics: usize,
     /// Partitions (`GlobalPartitionCount`).
     pub partitions: usize,
-    /// Partitions without a leader (`OfflinePartitionsCount`).
+    /// Live partitions without a leader (`OfflinePartitionsCount`).
     pub offline_partitions: usize,
-    /// Partitions not led by their preferred replica (`PreferredReplicaImbalanceCount`).
+    /// Live partitions not led by their preferred replica (`PreferredReplicaImbalanceCount`).
     pub preferred_leader_imbalance: usize,
     /// Unfenced brokers (`ActiveBrokerCount`).
     pub active_brokers: usize,
@@ -31,6 +31,20 @@ pub struct Counts {
     pub moving_partitions: usize,
     /// Consumer groups.
     pub groups: usize,
+    /// The part of `topics` that only waits to be purged.
+    pub deleted_topics: usize,
+    /// The partitions of those topics.
+    pub deleted_partitions: usize,
+}
+
+impl Counts {
+    pub const fn live_topics(&self) -> usize {
+        self.topics - self.deleted_topics
+    }
+
+    pub const fn live_partitions(&self) -> usize {
+        self.partitions - self.deleted_partitions
+    }
 }
 
 impl Image {
@@ -39,14 +53,14 @@ impl Image {
         self.counts
     }
 
-    /// Counts the states of `partitions`, visiting each one.
+    /// Counts the states of the live ones among `partitions`, visiting each one.
     pub fn count_states<'a>(
         &self,
         partitions: impl Iterator<Item = &'a Arc<Partition>>,
     ) -> StateCounts {
         let mut counts = StateCounts::default();
         let mut known: Option<(TopicId, u32)> = None;
-        for row in partitions {
+        for row in partitions.filter(|row| self.is_live(row)) {
             let min_insync = match known {
                 Some((topic, min_insync)) if topic == row.topic_id => min_insync,
                 // A complete ISR satisfies every minimum, which saves the config lookup.

@@ -161,6 +161,8 @@ pub(crate) fn size(event: &Event) -> usize {
         EventSubject::Topic(name) => RELATED_BYTES + name.as_str().len(),
         _ => RELATED_BYTES,
     });
-    let lists: usize = config.chain(related).sum();
+    let settings = event.topic.iter().flat_map(|topic| topic.configs.iter());
+    let settings = settings.map(|(name, value)| RELATED_BYTES + name.len() + value.len());
+    let lists: usize = config.chain(related).chain(settings).sum();
     EVENT_BYTES + event.actor.as_str().len() + event.evidence.len() + lists
 }

@@ -83,8 +83,20 @@ impl Image {
 
     fn put_topic(&mut self, topic: &Arc<Topic>) {
         self.hash_in(Row::Topic(topic));
+        if self.is_deleted(topic.id) != topic.is_deleted() {
+            self.index_liveness(topic);
+        }
         if let Some(old) = self.topics.insert(topic.id, Arc::clone(topic)) {
             self.forget_topic(&old);
+        }
+        if let Some(deletion) = topic.deletion {
+            let ends = &mut self.indexes.deletions_by_end;
+            ends.insert((deletion.ends_at, topic.id));
+        }
+        if topic.is_deleted() {
+            self.indexes.deleted_topics.insert(topic.id);
+            self.counts.deleted_topics += 1;
+            self.counts.deleted_partitions += topic.partition_count as usize;
         }
         self.indexes
             .topics_by_name
@@ -97,6 +109,19 @@ impl Image {
         self.counts.topics = self.topics.len();
     }
 
+    /// Removes the partitions of a topic that was deleted from the indexes of leaders, or adds those of
+    /// one that was undeleted.
+    fn index_liveness(&mut self, topic: &Topic) {
+        let rows: Vec<_> = self.partitions_of(topic.id).cloned().collect();
+        for row in &rows {
+            if topic.is_deleted() {
+                self.index_leader(Some(row), None);
+            } else {
+                self.index_leader(None, Some(row));
+            }
+        }
+    }
+
     fn delete_topic(&mut self, id: TopicId) {
         if let Some(old) = self.topics.remove(&id) {
             self.forget_topic(&old);
@@ -106,6 +131,15 @@ impl Image {
 
     fn forget_topic(&mut self, old: &Topic) {
         self.unhash(Row::Topic(old));
+        if let Some(deletion) = old.deletion {
+            let ends = &mut self.indexes.deletions_by_end;
+            ends.remove(&(deletion.ends_at, old.id));
+        }
+        if old.is_deleted() {
+            self.indexes.deleted_topics.remove(&old.id);
+            self.counts.deleted_topics -= 1;
+            self.counts.deleted_partitions -= old.partition_count as usize;
+        }
         self.indexes.topics_by_name.remove(&old.name);
         if old.name.can_collide() {
             self.indexes
@@ -119,15 +153,20 @@ impl Image {
         let old = self
             .partitions
             .insert(partition.key(), Arc::clone(partition));
+        let is_live = self.is_live(partition);
         if let Some(old) = &old {
             self.unhash(Row::Partition(old));
-            self.isr_changes.record(old, partition);
+            if is_live {
+                self.isr_changes.record(old, partition);
+            }
             self.unclean_elections += u64::from(partition.is_unclean_successor_of(old));
         }
         self.index_move(old.as_deref(), Some(partition));
         self.index_eligible(old.as_deref(), Some(partition));
         self.index_replicas(old.as_deref(), Some(partition));
-        self.index_leader(old.as_deref(), Some(partition));
+        if is_live {
+            self.index_leader(old.as_deref(), Some(partition));
+        }
         self.counts.partitions = self.partitions.len();
     }
 
@@ -137,7 +176,9 @@ impl Image {
             if let Some(old) = self.partitions.remove(&key) {
                 self.unhash(Row::Partition(&old));
                 self.index_replicas(Some(&old), None);
-                self.index_leader(Some(&old), None);
+                if self.is_live(&old) {
+                    self.index_leader(Some(&old), None);
+                }
                 self.index_move(Some(&old), None);
                 self.index_eligible(Some(&old), None);
             }

@@ -8,6 +8,7 @@ use std::fmt;
 
 pub use self::kind::EventKind;
 pub use self::subject::EventSubject;
+use super::config::TopicConfigs;
 use super::ids::{JobId, LogIndex, WallTime};
 use super::names::Principal;
 use super::wire::{wire_list, wire_struct};
@@ -31,6 +32,16 @@ pub struct Event {
     /// Why it happened, in one line. It is empty if no reason is known.
     pub evidence: String,
     pub config: Option<ConfigChange>,
+    /// The topic that was deleted.
+    pub topic: Option<Box<TopicDefinition>>,
+}
+
+/// What it takes to create a topic again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicDefinition {
+    pub partition_count: u32,
+    pub replication_factor: u32,
+    pub configs: TopicConfigs,
 }
 
 /// An event's log entry, and its position among the events of that entry.
@@ -57,9 +68,12 @@ pub struct Evidence {
 }
 
 wire_struct! {
-    Event = Event { time, kind, ordinal, subject, job, actor, message, evidence, config, related }
+    Event = Event {
+        time, kind, ordinal, subject, job, actor, message, evidence, config, related, topic,
+    }
     required { id }
 }
+wire_struct! { TopicDefinition = TopicDefinition { partition_count, replication_factor, configs } }
 wire_struct! { EventId = EventId { index, position } }
 wire_struct! { ConfigChange = ConfigChange { name, old_value, new_value } }
 wire_struct! { Evidence = Evidence { subject, text } }

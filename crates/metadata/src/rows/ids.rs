@@ -177,6 +177,8 @@ impl FeatureLevel {
     pub const TOKEN_SHARES: Self = Self(11);
     /// The level that adds topic policies, and protects Kafka's internal topics.
     pub const TOPIC_POLICIES: Self = Self(11);
+    /// The level that can delay a topic's deletion, and keeps its definition in the event.
+    pub const DELAYED_DELETION: Self = Self(11);
 }
 
 impl LeaderEpoch {

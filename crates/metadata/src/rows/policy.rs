@@ -6,6 +6,7 @@ use super::names::TopicName;
 use super::property::Property;
 use super::rejection::{Rejection, RejectionCode};
 use super::scope::Scope;
+use super::topic::check_delay;
 use super::wire::{wire_list, wire_struct};
 
 /// The rules for the topics that match a pattern. A field that is `None` is inherited from the next
@@ -21,6 +22,8 @@ pub struct TopicPolicy {
     /// Whether the topics keep their records: no deletion, no shorter retention and no end of
     /// compaction.
     pub protected: Option<bool>,
+    /// How long a deleted topic can be undeleted.
+    pub deletion_delay_ms: Option<u64>,
 }
 
 impl TopicPolicy {
@@ -53,6 +56,7 @@ impl TopicPolicy {
                 "the policy must set at least one field",
             );
         }
+        check_delay("deletionDelayMs", self.deletion_delay_ms.unwrap_or(0))?;
         let counts = [
             ("minReplicas", self.min_replicas),
             ("minInsyncReplicas", self.min_insync_replicas),
@@ -86,6 +90,7 @@ impl TopicPolicy {
                 ("minRetentionMs", value) => policy.min_retention_ms = Some(value.parse().ok()?),
                 ("maxPartitions", value) => policy.max_partitions = Some(value.parse().ok()?),
                 ("protected", value) => policy.protected = Some(value.parse().ok()?),
+                ("deletionDelayMs", value) => policy.deletion_delay_ms = Some(value.parse().ok()?),
                 _ => return None,
             }
         }
@@ -105,6 +110,7 @@ impl fmt::Display for TopicPolicy {
             field("minRetentionMs", self.min_retention_ms),
             field("maxPartitions", self.max_partitions),
             field("protected", self.protected),
+            field("deletionDelayMs", self.deletion_delay_ms),
         ];
         f.write_str(&fields.into_iter().flatten().collect::<Vec<_>>().join(" "))
     }
@@ -113,6 +119,7 @@ impl fmt::Display for TopicPolicy {
 wire_struct! {
     TopicPolicy = TopicPolicy {
         pattern, min_replicas, min_insync_replicas, min_retention_ms, max_partitions, protected,
+        deletion_delay_ms,
     }
 }
 wire_list!(TopicPolicy);

@@ -123,6 +123,8 @@ pub struct TopicCreated {
 pub struct TopicDeleted {
     pub topic_id: TopicId,
     pub name: TopicName,
+    /// How long the topic can be undeleted. It is 0 if the topic is gone.
+    pub delay_ms: u64,
 }
 
 /// The result of fencing, unfencing, shutting down or unregistering a broker.
@@ -164,29 +166,11 @@ pub struct TransactionDone {
 pub struct Noop;
 
 wire_struct! { TopicCreated = TopicSummary { topic_id, name, partition_count, replication_factor } }
+wire_struct! { TopicDeleted = TopicDeleted { topic_id, name, delay_ms } }
 wire_struct! { SessionChanged = SessionChanged { broker_id, epoch, partitions_changed } }
 wire_struct! { SessionsChanged = SessionsChanged { brokers_changed, partitions_changed } }
 wire_struct! { BatchDone = BatchDone { outcomes } }
 wire_struct! { TransactionDone = TransactionDone { holds, outcomes } }
-
-impl Wire for TopicDeleted {
-    type Message = message::TopicSummary;
-
-    fn to_message(&self) -> message::TopicSummary {
-        message::TopicSummary {
-            topic_id: self.topic_id.to_message(),
-            name: self.name.to_message(),
-            ..message::TopicSummary::default()
-        }
-    }
-
-    fn from_message(message: message::TopicSummary) -> Result<Self, DecodeError> {
-        Ok(Self {
-            topic_id: TopicId::from_message(message.topic_id)?,
-            name: TopicName::from_message(message.name)?,
-        })
-    }
-}
 
 impl Wire for Noop {
     type Message = message::Noop;

@@ -114,8 +114,8 @@ pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Optio
 }
 
 /// Computes the leader and ISR for the given set of running brokers. Their replicas are active,
-/// except in an offline log directory, or in quarantine while another can be elected cleanly. The
-/// first matching rule wins:
+/// except in a deleted topic, in an offline log directory, or in quarantine while another can be
+/// elected cleanly. The first matching rule wins:
 ///
 /// 1. An active leader keeps its role, even if it is paused; otherwise the first active ISR member
 ///    is elected. Inactive members leave the ISR.
@@ -134,8 +134,10 @@ pub(crate) fn elect(
     partition: &Partition,
     is_running: impl Fn(BrokerId) -> bool,
 ) -> LeaderAndIsr {
+    let is_live = image.is_live(partition);
     let is_available = |id: BrokerId| {
-        is_running(id)
+        is_live
+            && is_running(id)
             && !directories::is_offline(image, partition, id)
             && !quarantine::is_barred(image, partition, id)
     };

@@ -4,7 +4,7 @@ pub(crate) mod broker_min_isr;
 pub(crate) mod configs;
 pub(crate) mod holds;
 pub(crate) mod lost_offsets;
-mod record_offsets;
+pub(crate) mod record_offsets;
 mod registration;
 pub(crate) mod removal_offsets;
 pub(crate) mod repeated_credentials;

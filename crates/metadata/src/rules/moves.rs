@@ -59,6 +59,6 @@ impl Goal {
         let topic = image.topic_by_id(partition.topic_id);
         self.kind != GoalKind::File
             && (self.brokers.is_empty() || self.brokers.iter().any(|id| partition.is_replica(*id)))
-            && topic.is_some_and(|topic| self.selects(topic.name.as_str()))
+            && topic.is_some_and(|topic| !topic.is_deleted() && self.selects(topic.name.as_str()))
     }
 }

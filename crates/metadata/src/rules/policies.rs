@@ -111,7 +111,7 @@ impl Policies {
     /// Returns the requirements that existing topics do not meet.
     pub fn violations<'a>(&'a self, image: &'a Image, lowered: &Lowered) -> Vec<Violation<'a>> {
         let (mut violations, brokers) = (Vec::new(), overriding_brokers(image));
-        for topic in image.topics().take_while(|_| !self.all.is_empty()) {
+        for topic in image.live_topics().take_while(|_| !self.all.is_empty()) {
             let matching = self.matching(&topic.name);
             if matching.policies.is_empty() {
                 continue;
@@ -160,6 +160,11 @@ impl<'a> Matching<'a> {
 
     pub(crate) fn check_deletion(&self) -> Result<(), Rejection> {
         self.check_unprotected("deletion")
+    }
+
+    /// Returns the delay of a deletion in milliseconds, and the pattern of the policy that sets it.
+    pub(crate) fn deletion_delay(&self) -> Option<(u64, &'a str)> {
+        self.field(|policy| policy.deletion_delay_ms)
     }
 
     /// The partition of a group or transaction depends on its internal topic's number of partitions.
@@ -213,8 +218,36 @@ impl<'a> Matching<'a> {
                 self.too_low_min_isr(new)
                     .filter(|_| new.min_isr < old.min_isr),
             )?;
+            if let Some(name) = self.incomparable(before, after, broker) {
+                self.check_unprotected(&format!(
+                    "a change of {name} from or to the value in the brokers' server.properties, \
+                     which the controller cannot read; an admin can lift the protection for this \
+                     one change"
+                ))?;
+            }
         }
         Ok(())
+    }
+
+    /// Returns a config whose edit may discard records, depending on a broker's static value.
+    fn incomparable(
+        &self,
+        before: Version<'_>,
+        after: Version<'_>,
+        broker: Option<BrokerId>,
+    ) -> Option<&'static str> {
+        let is_compacted_only = after.stated(broker, CLEANUP_POLICY) == Some("compact");
+        let may_discard = |name: &&str| {
+            let is_harmless = match (*name, after.stated(broker, name)) {
+                (CLEANUP_POLICY, _) => is_compacted_only && self.topic.is_internal(),
+                (_, value) => is_compacted_only || value == Some("-1"),
+            };
+            let is_stated = |version: Version<'_>| version.stated(broker, name).is_some();
+            is_stated(before) != is_stated(after) && !is_harmless
+        };
+        let names = [CLEANUP_POLICY, RETENTION_MS, RETENTION_BYTES];
+        let mut names = names.into_iter().filter(|_| before.image.serves_kafka());
+        names.find(may_discard)
     }
 
     fn check_unprotected(&self, harm: &str) -> Result<(), Rejection> {
@@ -301,13 +334,23 @@ impl<'a> Version<'a> {
         weakest
     }
 
+    /// Returns the value that the metadata has for a config. Without one, a broker uses its own.
+    fn stated(self, broker: Option<BrokerId>, name: &str) -> Option<&'a str> {
+        let inherited = |broker| {
+            self.image
+                .property(&Scope::Broker(broker), broker_name(name)?)
+        };
+        let own = self.topic.configs.own(name);
+        own.or_else(|| inherited(broker))
+            .or_else(|| inherited(None))
+    }
+
     /// `broker` is `None` for every broker that has only the cluster's defaults.
     fn on(self, broker: Option<BrokerId>) -> Effective {
-        let Self { image, topic, .. } = self;
         let value = |name: &str| {
-            let of_broker = || image.property(&Scope::Broker(broker), broker_name(name)?);
-            let set = topic.configs.own(name).or_else(of_broker);
-            set.or_else(|| image.topic_setting(topic, name))
+            let default = || self.image.topic_setting(self.topic, name);
+            self.stated(broker, name)
+                .or_else(default)
                 .unwrap_or_default()
         };
         let cleans = |action| value(CLEANUP_POLICY).split(',').any(|word| word == action);

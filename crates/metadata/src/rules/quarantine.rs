@@ -122,7 +122,7 @@ pub fn assess_repeated(image: &Image, broker: BrokerId) -> Assessment {
 
 fn assess_in(image: &Image, broker: BrokerId) -> Assessment {
     let mut assessment = Assessment::default();
-    for partition in image.partitions_on_any(&[broker]) {
+    for partition in image.live_partitions_on(broker) {
         if partition.leader.is_some() {
             assessment.add(image, partition, broker);
         } else if image.allows_unclean(partition.topic_id)
@@ -173,7 +173,7 @@ pub fn awaits_replica(image: &Image, stopping: BrokerId) -> bool {
         it.origin == Origin::Automatic && *id != stopping && image.is_running(*id)
     });
     absent.any(|(id, _)| {
-        image.partitions_on(id, None).any(|row| {
+        image.live_partitions_on(id).any(|row| {
             let minimum = image.min_insync_replicas(row.topic_id);
             row.stop_impact(stopping, minimum) == StopImpact::Premature
                 && row.is_missing_from_isr(id)

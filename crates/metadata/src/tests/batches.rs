@@ -21,9 +21,7 @@ fn create(name: &str, partitions: u32) -> Operation {
 }
 
 fn delete(name: &str) -> Operation {
-    Operation::DeleteTopic(DeleteTopic {
-        topic: by_name(name),
-    })
+    Operation::DeleteTopic(DeleteTopic::new(by_name(name)))
 }
 
 #[test]

@@ -28,9 +28,7 @@ fn creation(name: &str, partitions: u32) -> Operation {
 }
 
 fn deletion(name: &str) -> Operation {
-    Operation::DeleteTopic(DeleteTopic {
-        topic: by_name(name),
-    })
+    Operation::DeleteTopic(DeleteTopic::new(by_name(name)))
 }
 
 /// Rebuilds the image from its rows, as loading a snapshot would.

@@ -21,7 +21,7 @@ const CAPACITY: u64 = 8 << 20;
 
 fn no_ops(count: usize) -> Command {
     let topic = by_name("missing");
-    let operations = vec![Operation::DeleteTopic(DeleteTopic { topic }); count];
+    let operations = vec![Operation::DeleteTopic(DeleteTopic::new(topic)); count];
     Command::Batch(Batch { operations })
 }
 

@@ -155,6 +155,6 @@ pub(crate) fn every_operation() -> Vec<Operation> {
         }),
         Operation::AlterReassignment(reassignment("orders", 0, &[3, 2])),
         Operation::AlterConfigs(configure("orders", ConfigAction::Set, "segment.ms", "5")),
-        Operation::DeleteTopic(DeleteTopic { topic: topic() }),
+        Operation::DeleteTopic(DeleteTopic::new(topic())),
     ]
 }

@@ -29,7 +29,10 @@ pub(crate) fn operations(rng: &mut Rng) -> Vec<Operation> {
 fn operation(rng: &mut Rng) -> Operation {
     match rng.below(8) {
         0 | 1 => Operation::CreateTopic(create_topic(one_of(rng, &["a", "b.c"]), 2, 2)),
-        2 => Operation::DeleteTopic(DeleteTopic { topic: topic(rng) }),
+        2 => Operation::DeleteTopic(DeleteTopic {
+            topic: topic(rng),
+            delay_ms: rng.between(0, 1),
+        }),
         3 => Operation::UpdateLeader(UpdateLeader {
             topic: topic(rng),
             partition_id: PartitionId(0),

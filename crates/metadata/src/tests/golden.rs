@@ -41,12 +41,8 @@ fn commands() -> Vec<Command> {
             layout: assigned,
             ..create_topic("payments", 1, 1)
         }),
-        Command::DeleteTopic(DeleteTopic {
-            topic: by_name("orders"),
-        }),
-        Command::DeleteTopic(DeleteTopic {
-            topic: TopicRef::Id(topic_id("orders")),
-        }),
+        Command::DeleteTopic(DeleteTopic::new(by_name("orders"))),
+        Command::DeleteTopic(DeleteTopic::new(TopicRef::Id(topic_id("orders")))),
         Command::UpdatePartition(UpdatePartition {
             topic: by_name("orders"),
             partition_id: PartitionId(4),
@@ -166,6 +162,7 @@ fn outcomes() -> Vec<Outcome> {
         Ok(Reply::TopicDeleted(TopicDeleted {
             topic_id: topic_id("orders"),
             name: "orders".parse().unwrap(),
+            delay_ms: 0,
         })),
         Ok(Reply::PartitionUpdated(cluster.partition("orders", 0))),
         Ok(Reply::LeaderElected(cluster.partition("orders", 1))),

@@ -157,9 +157,7 @@ fn span_lists_the_config_differences_of_each_topic_row() {
     let operations = vec![
         Operation::AlterConfigs(configure("a", ConfigAction::Delete, "segment.ms", "")),
         Operation::AlterConfigs(configure("a", ConfigAction::Set, "flush.ms", "7")),
-        Operation::DeleteTopic(DeleteTopic {
-            topic: by_name("a"),
-        }),
+        Operation::DeleteTopic(DeleteTopic::new(by_name("a"))),
         Operation::CreateTopic(create_topic("a", 1, 1)),
     ];
     let batch = span(&mut cluster, Command::Batch(Batch { operations })).unwrap();

@@ -24,7 +24,7 @@ fn policy(pattern: &str, fields: &str) -> TopicPolicy {
     TopicPolicy::from_row(&row).unwrap()
 }
 
-fn store(pattern: &str, fields: &str) -> Command {
+pub(super) fn store(pattern: &str, fields: &str) -> Command {
     Command::AlterTopicPolicies(AlterTopicPolicies {
         set: vec![policy(pattern, fields)],
         delete: Vec::new(),
@@ -144,6 +144,29 @@ fn protected_topic_keeps_its_records_whichever_config_is_edited() {
         "a shorter retention",
     );
     cluster.expect(delete("prod-scratch"));
+}
+
+#[test]
+fn protected_topic_is_never_compared_with_a_value_that_only_brokers_know() {
+    let mut cluster = serving(3);
+    cluster.expect(create("inherits", 1, 3));
+    cluster.expect(create("states", 1, 3));
+    cluster.expect(set("states", "retention.ms", "1000"));
+    cluster.expect(set("states", "cleanup.policy", "delete"));
+    cluster.expect(store("*", "protected=true"));
+    // Each of these looks harmless beside Kafka's defaults.
+    for command in [
+        set("inherits", "retention.ms", "1209600000"),
+        set("inherits", "cleanup.policy", "delete"),
+        set("brokers/default", "log.retention.ms", "1209600000"),
+        set("brokers/1", "log.cleanup.policy", "delete"),
+        unset("states", "retention.ms"),
+        unset("states", "cleanup.policy"),
+    ] {
+        assert_violates(&mut cluster, command, "server.properties");
+    }
+    cluster.expect(set("inherits", "retention.ms", "-1"));
+    cluster.expect(set("states", "retention.ms", "2000"));
 }
 
 #[test]

@@ -11,7 +11,8 @@ use proptest::test_runner::TestRunner;
 use uuid::Uuid;
 
 use super::fixtures::{
-    Cluster, assigned, by_name, create, delete, elect, register, registration, unclean_topic,
+    Cluster, assigned, by_name, create, delete, delete_later, elect, register, registration,
+    unclean_topic, undelete,
 };
 use crate::kept_leaders::{leader_of, paused_leader};
 use crate::{
@@ -33,6 +34,12 @@ enum Step {
         topic: u8,
         replicas: Vec<u32>,
         unclean: bool,
+    },
+    DeleteLater {
+        topic: u8,
+    },
+    Undelete {
+        topic: u8,
     },
     Delete {
         topic: u8,
@@ -102,6 +109,8 @@ fn step() -> impl Strategy<Value = Step> {
         2 => (topic.clone(), prop::collection::vec(broker.clone(), 0..4), any::<bool>())
             .prop_map(|(topic, replicas, unclean)| Step::CreateAssigned { topic, replicas, unclean }),
         4 => topic.clone().prop_map(|topic| Step::Delete { topic }),
+        4 => topic.clone().prop_map(|topic| Step::DeleteLater { topic }),
+        4 => topic.clone().prop_map(|topic| Step::Undelete { topic }),
         8 => (topic.clone(), 0_u32..3, any::<u8>(), 0_u8..8).prop_map(
             |(topic, partition, members, stale)| Step::Isr { topic, partition, members, stale }
         ),
@@ -150,6 +159,8 @@ fn command(cluster: &Cluster, step: &Step) -> Option<Command> {
             unclean: true,
         } => unclean_topic(topic_of(*topic), &[replicas]),
         Step::Delete { topic } => delete(topic_of(*topic)),
+        Step::DeleteLater { topic } => delete_later(topic_of(*topic), 60_000),
+        Step::Undelete { topic } => undelete(topic_of(*topic)),
         Step::Isr {
             topic,
             partition,
@@ -321,12 +332,14 @@ fn recount(image: &Image) -> Counts {
     Counts {
         topics: image.topics().count(),
         partitions: image.partitions().count(),
+        deleted_topics: image.topics().filter(|row| row.is_deleted()).count(),
+        deleted_partitions: image.partitions().count() - image.live_partitions().count(),
         offline_partitions: image
-            .partitions()
+            .live_partitions()
             .filter(|row| row.leader.is_none())
             .count(),
         preferred_leader_imbalance: image
-            .partitions()
+            .live_partitions()
             .filter(|row| row.leader.is_none() || row.leader != row.replicas.first().copied())
             .count(),
         active_brokers: image.brokers().filter(|row| !row.fenced).count(),
@@ -356,6 +369,12 @@ fn check_partition(image: &Image, row: &Partition) {
         !row.isr.is_empty() || row.last_known_leader().is_some(),
         "an offline partition must have a leader candidate: {row:?}"
     );
+    let is_deleted = image.topic_by_id(row.topic_id).unwrap().is_deleted();
+    assert_eq!(image.is_live(row), !is_deleted);
+    if is_deleted {
+        assert_eq!((row.leader, &row.reassignment), (None, &None), "{row:?}");
+        return;
+    }
     check_eligible(image, row);
     let active = |id: &BrokerId| image.is_running(*id);
     let ended_together = row.leader.is_none() && image.feature_level() >= FeatureLevel(2);
@@ -443,7 +462,7 @@ pub(super) fn check_image(image: &Image) {
             .brokers()
             .all(|broker| image.flags().all(|flag| broker.supports_flag(flag)))
     );
-    let offline = image.partitions().filter(|row| row.leader.is_none());
+    let offline = image.live_partitions().filter(|row| row.leader.is_none());
     assert!(image.offline_partitions().eq(offline));
     assert!(
         image

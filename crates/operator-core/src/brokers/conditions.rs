@@ -154,6 +154,10 @@ fn describe(
     let problem = match (&found, broker.replicas) {
         (Some((name, Cause::Restart(why))), _) => format!("(pod {name}) is fenced: {why}"),
         (Some((name, Cause::Fault(why))), _) => format!("(pod {name}) is fenced: {why}"),
+        (None, 0) if broker.only_copies > 0 => {
+            "has no pod, and an undelete would need it; see `kubectl dmq topics list --deleted`"
+                .to_owned()
+        }
         (None, 0) => {
             format!("has no pod and no replicas; run `kubectl dmq brokers unregister {target}`")
         }
@@ -165,7 +169,7 @@ fn describe(
     let mut load = observed.controller.iter().flat_map(|it| &it.load);
     let is_other_down = load.any(|it| it.id != id && it.fenced && it.replicas > 0);
     let copies = match (broker.replicas, broker.only_copies) {
-        (0, _) => String::new(),
+        (0, 0) => String::new(),
         (_, 0) if is_other_down => " Keep its volume; other copies are down too.".to_owned(),
         (_, 0) => " It holds no last copy.".to_owned(),
         (_, count) => format!(" Keep its volume; partitions whose last copy it may hold: {count}."),

@@ -175,7 +175,7 @@ async fn delete(
     deleted.map(drop).map_err(|error| writer.verdict(&error))
 }
 
-/// Returns the problem if a policy forbids the deletion. Only a batch has a dry run for that.
+/// Returns the problem if a policy forbids the deletion. Nodes of 0.6.0 have a dry run only for a batch.
 async fn check_deletion(writer: &Writer<'_>, topic: &str) -> Result<Option<Problem>, Verdict> {
     let operation = OperationBody {
         delete_topic: Some(TopicItem {

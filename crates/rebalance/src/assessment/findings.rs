@@ -117,7 +117,22 @@ impl Planner<'_> {
                 "the plan assumes that the {moving} reassignment(s) in progress will complete"
             ));
         }
+        warnings.extend(self.deletion_warning());
         (warnings, skipped.len())
+    }
+
+    fn deletion_warning(&self) -> Option<String> {
+        let brokers = self
+            .is(GoalKind::Drain)
+            .then_some(&self.request.goal.brokers)?;
+        let mut topics = self.image.deleted_topics_needing(brokers);
+        let first = &topics.next()?.name;
+        let others = Some(topics.count()).filter(|count| *count > 0);
+        let others = others.map_or_default(|count| format!(" and {count} more"));
+        Some(format!(
+            "the drain leaves behind the last copy of the deleted topic {first}{others}; keep the \
+             disks until the purge, or undelete first"
+        ))
     }
 
     fn disk_warnings(&self, plan: &Plan, brokers: &[AssessedBroker]) -> Vec<String> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use dmq_metadata::moves::{GoalKind, Move, matches};
 use dmq_metadata::{
-    BrokerId, Image, Partition, PartitionId, Rejection, RejectionCode, TopicId, TopicName,
+    BrokerId, Image, Partition, PartitionId, Rejection, RejectionCode, TopicId, TopicName, TopicRef,
 };
 
 use super::PlanRequest;
@@ -53,7 +53,7 @@ pub(super) fn select(image: &Image, request: &PlanRequest) -> Result<BTreeSet<To
         return Err(Rejection::new(code, "excludedTopics", value, rule));
     }
     if goal.topics.is_empty() && goal.kind != GoalKind::File {
-        included = image.topics().map(|topic| topic.id).collect();
+        included = image.live_topics().map(|topic| topic.id).collect();
     }
     Ok(&included - &excluded)
 }
@@ -71,7 +71,7 @@ fn resolve(
             let topics = topics.filter(|topic| matches(entry, topic.name.as_str()));
             (topics.collect(), format!("no topic matches; {SYNTAX}"))
         } else if let Ok(name) = TopicName::parse(entry) {
-            let topic = image.topic_by_name(&name);
+            let topic = image.live_topic(&TopicRef::Name(name));
             (topic.into_iter().collect(), "no such topic".to_owned())
         } else {
             (Vec::new(), format!("no such topic; {SYNTAX}"))
@@ -94,7 +94,7 @@ pub fn resolve_file<'a>(
     let (mut moves, mut problems, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
     let mut to_move = |name: &str, number: u32, replicas: &[u32]| -> Result<Move, String> {
         let topic = TopicName::parse(name).ok();
-        let topic = topic.and_then(|name| image.topic_by_name(&name));
+        let topic = topic.and_then(|name| image.live_topic(&TopicRef::Name(name)));
         let topic = topic.ok_or("the topic does not exist")?;
         let last = topic.partition_count.saturating_sub(1);
         let partition = image.partition(topic.id, PartitionId(number));

@@ -50,7 +50,8 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn partition(&self, (topic, number): PartitionKey) -> Option<&'a Partition> {
-        Some(self.image.partition(topic, number)?)
+        let row = self.image.partition(topic, number)?;
+        self.image.is_live(row).then_some(row)
     }
 
     /// Keeps a message for the clients that watch the job.

@@ -114,8 +114,7 @@ impl Draft<'_> {
     /// Runs the elections that no move of this job has led to.
     fn elect_remaining(&mut self) {
         let (job, image) = (self.job, self.image);
-        let imbalanced = image.partitions().filter(|row| !row.has_preferred_leader());
-        for row in imbalanced.take(image.counts().preferred_leader_imbalance) {
+        for row in image.imbalanced_partitions() {
             let is_due = row.reassignment.is_none() && job.spec.goal.covers(image, row);
             if is_due && self.elect_preferred(row) {
                 self.require(row);

@@ -165,7 +165,7 @@ pub(super) async fn delete(
     let topic = path.named()?;
     let done = submit(
         &app,
-        on_behalf(user, Command::DeleteTopic(DeleteTopic { topic })),
+        on_behalf(user, Command::DeleteTopic(DeleteTopic::new(topic))),
     )
     .await?;
     Ok(respond::deleted(&done))

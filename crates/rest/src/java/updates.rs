@@ -142,7 +142,7 @@ fn resynchronise(log: &ChangeLog, image: &Image, broker: BrokerId) -> Vec<Update
 /// Whether `TOPIC_DELETED` would drop another topic too: the broker deletes `a-b` along with `a`.
 fn is_prefix(image: &Image, name: &TopicName) -> bool {
     let prefix = format!("{name}-");
-    let mut others = image.topics_with_prefix(&prefix, None);
+    let mut others = image.named_topics(&prefix, None);
     others.next().is_some()
 }
 
@@ -161,7 +161,8 @@ fn touched(log: &ChangeLog, start: LogIndex, until: LogIndex) -> Option<ChangedR
                 LoggedRow::OfTopic(name, Change::DeleteTopic(_)) => {
                     touched.deleted.insert(name.clone());
                 }
-                LoggedRow::OfTopic(_, Change::PutPartition(row)) => {
+                LoggedRow::OfTopic(_, Change::PutPartition(row))
+                | LoggedRow::Other(Change::PutPartition(row)) => {
                     touched.changed.insert(row.key());
                 }
                 LoggedRow::Other(Change::PutBroker(_)) => touched.brokers = true,

@@ -156,8 +156,8 @@ fn pre_restart(
 }
 
 fn post_restart(image: &Image, id: BrokerId) -> BrokerPostRestart {
-    let mut blocking = image.partitions_on_any(&[id]);
-    blocking.retain(|partition| partition.is_missing_from_isr(id));
+    let live = image.live_partitions_on(id);
+    let blocking: Vec<_> = live.filter(|row| row.is_missing_from_isr(id)).collect();
     let leaders: BTreeSet<u32> = blocking
         .iter()
         .filter_map(|it| Some(it.leader?.0))

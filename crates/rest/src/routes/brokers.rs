@@ -252,8 +252,8 @@ pub(super) async fn unregister_broker(
         let view = app.handle.read(linearizable(&request)).await?;
         if is_in_use(&view.image, broker_id) {
             let rule = format!(
-                "broker {broker_id} is live and has replicas; move them and stop the broker first, \
-                 or pass force=true"
+                "broker {broker_id} is live and has replicas; move them, or purge their \
+                 deleted topics, and stop the broker first, or pass force=true"
             );
             let error = ApiError::of_field(Code::Conflict, "force", "false", &rule);
             return Err(error.at(view.last.index, view.last.term));
@@ -263,7 +263,9 @@ pub(super) async fn unregister_broker(
 }
 
 fn is_in_use(image: &Image, id: BrokerId) -> bool {
-    image.broker(id).is_some_and(|broker| !broker.fenced) && image.has_replicas_on(id)
+    let is_needed = || image.deleted_topics_needing(&[id]).next().is_some();
+    image.broker(id).is_some_and(|broker| !broker.fenced)
+        && (image.has_live_replicas_on(id) || is_needed())
 }
 
 impl WriteParams for UnregisterBrokerQuery {

@@ -109,7 +109,7 @@ async fn write_compact(
     let skeleton = CompactClusterResponse {
         version: image.index().0,
         cluster_id: image.cluster_id().to_string(),
-        total_partitions: image.counts().partitions as u64,
+        total_partitions: image.counts().live_partitions() as u64,
         brokers: Vec::new(),
         topics: Vec::new(),
     };
@@ -162,7 +162,7 @@ fn cluster(image: &Image, status: &PublishedStatus, now: i64) -> ClusterResponse
         topics: Vec::new(),
         timestamp: now,
         controller_leader_id: controller_id,
-        total_partitions: image.counts().partitions as u64,
+        total_partitions: image.counts().live_partitions() as u64,
         controller_info: ControllerInfo {
             controller_id,
             controller_url: status.leader_url.clone(),

@@ -6,7 +6,9 @@ use std::ops::Bound::{Excluded, Unbounded};
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::history::{ChangedConfig, ClusterEvent, HistoryPage, HistoryQuery};
+use dmq_api::rest::history::{
+    ChangedConfig, ClusterEvent, HistoryPage, HistoryQuery, TopicDefinition,
+};
 use dmq_api::rest::query::ReadQuery;
 use dmq_api::status::Code;
 use dmq_metadata::events::{Event, EventId, EventKind, EventSubject, History};
@@ -165,6 +167,13 @@ fn row(event: &Event) -> ClusterEvent {
         config.old_value = change.old_value;
         config.new_value = change.new_value;
         config
+    });
+    row.topic = event.topic.as_ref().map(|stored| {
+        let mut topic = TopicDefinition::default();
+        topic.num_partitions = stored.partition_count;
+        topic.replication_factor = stored.replication_factor;
+        topic.configs = super::convert::configs(&stored.configs);
+        topic
     });
     row
 }

@@ -113,14 +113,21 @@ fn load(image: &Image) -> LoadResponse {
         for id in &partition.replicas {
             let has_other_copy = second.is_some() || first.is_some_and(|first| first != id);
             let row = brokers.entry(*id).or_insert_with(|| idle(image, *id));
+            // An undelete needs this copy too.
+            row.only_copies += u64::from(!has_other_copy);
+            if !image.is_live(partition) {
+                continue;
+            }
             row.replicas += 1;
             row.leaders += u64::from(partition.leader == Some(*id));
             row.preferred_leaders += u64::from(partition.preferred_leader() == Some(*id));
-            row.only_copies += u64::from(!has_other_copy);
         }
     }
     LoadResponse {
-        brokers: brokers.into_values().collect(),
+        brokers: brokers
+            .into_values()
+            .filter(|row| row.registered || row.replicas > 0)
+            .collect(),
     }
 }
 

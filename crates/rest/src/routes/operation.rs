@@ -54,9 +54,7 @@ pub(super) fn any(body: &OperationBody, image: &Image) -> Item {
     let delete = body.delete_topic.iter().map(|delete| {
         let name = &delete.topic_name;
         Item::new(name, || {
-            Ok(Operation::DeleteTopic(DeleteTopic {
-                topic: topic_ref(name)?,
-            }))
+            Ok(Operation::DeleteTopic(DeleteTopic::new(topic_ref(name)?)))
         })
     });
     let grow = body.create_partitions.iter().map(|grow| {

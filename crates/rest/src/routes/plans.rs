@@ -242,7 +242,7 @@ fn selectors(
         return Err(ApiError::invalid(field, entry, &rule));
     }
     let name = |entry: &String| {
-        let topic = topic_ref(entry).ok().and_then(|it| image.topic(&it));
+        let topic = topic_ref(entry).ok().and_then(|it| image.live_topic(&it));
         topic.map_or_else(|| entry.clone(), |it| it.name.to_string())
     };
     let names: BTreeSet<String> = entries.iter().map(name).collect();

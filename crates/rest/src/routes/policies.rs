@@ -82,6 +82,7 @@ fn to_stored(policy: &TopicPolicy) -> dmq_metadata::TopicPolicy {
         min_retention_ms: policy.min_retention_ms,
         max_partitions: policy.max_partitions,
         protected: policy.protected,
+        deletion_delay_ms: policy.deletion_delay_ms,
     }
 }
 
@@ -93,6 +94,7 @@ fn from_stored(stored: &dmq_metadata::TopicPolicy) -> TopicPolicy {
     policy.min_retention_ms = stored.min_retention_ms;
     policy.max_partitions = stored.max_partitions;
     policy.protected = stored.protected;
+    policy.deletion_delay_ms = stored.deletion_delay_ms;
     policy
 }
 

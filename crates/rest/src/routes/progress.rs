@@ -74,7 +74,7 @@ fn progress(image: &Image, copies: &Copies, all: bool) -> Progress {
         .map(|it| describe(image, copies, it, image.jobs().running(it.key())))
         .collect();
     let cordoned = image.cordoned_brokers().into_iter();
-    progress.cordoned_brokers = (cordoned.filter(|id| image.has_replicas_on(*id)))
+    progress.cordoned_brokers = (cordoned.filter(|id| image.has_live_replicas_on(*id)))
         .map(|id| remaining(image, &copies.sizes, id))
         .collect();
     progress.throttles = broker_throttles(image);
@@ -164,7 +164,7 @@ pub(super) fn group_waits(image: &Image, copies: &Copies, moving: &[&Partition])
 fn remaining(image: &Image, sizes: &Snapshot, id: BrokerId) -> CordonedBroker {
     let mut broker = CordonedBroker::default();
     (broker.id, broker.bytes) = (id.0, Some(0));
-    for partition in image.partitions_on_any(&[id]) {
+    for partition in image.live_partitions_on(id) {
         broker.replicas += 1;
         broker.leaving_replicas += u64::from(!partition.target().contains(&id));
         let both = broker.bytes.zip(sizes.partition_bytes(partition));

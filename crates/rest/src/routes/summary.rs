@@ -168,8 +168,8 @@ fn summary(
     let search = query.search.as_deref().unwrap_or_default();
     let search = search.trim().to_ascii_lowercase();
     let mut summary = Summary::default();
-    summary.total_topics = image.counts().topics as u64;
-    summary.total_partitions = image.counts().partitions as u64;
+    summary.total_topics = image.counts().live_topics() as u64;
+    summary.total_partitions = image.counts().live_partitions() as u64;
     summary.state_bytes = image.state_bytes();
     summary.state_budget_bytes = state_budget;
     let mut matching = Vec::new();
@@ -247,7 +247,8 @@ fn page(
         .topics_by_name(after.map(|(name, _)| name))
         .map(|topic| (topic, None));
     let topics = resumed.into_iter().chain(later);
-    let topics = topics.filter(|(topic, _)| only.is_none_or(|name| *name == topic.name));
+    let topics = topics
+        .filter(|(topic, _)| !topic.is_deleted() && only.is_none_or(|name| *name == topic.name));
     // A client that moves replicas polls this list, so skip the topics that cannot match.
     let other_states = [query.offline, query.under_min_isr, query.under_replicated];
     let wants_only_moves = query.reassigning == Some(true) && !other_states.contains(&Some(true));

@@ -5,15 +5,16 @@ use std::collections::BTreeMap;
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::problem::Problem;
-use dmq_api::rest::query::{ListTopicsQuery, ReadQuery, TryWriteQuery, WriteQuery};
+use dmq_api::rest::deleted_topics::{DeleteTopicQuery, DeletionPreview};
+use dmq_api::rest::query::{ListTopicsQuery, ReadQuery, TryWriteQuery};
 use dmq_api::rest::topics::{
     CreatePartitionsRequest, CreateTopicRequest, TopicList, TopicResponse, TopicSummary,
 };
 use dmq_api::status::Code;
 use dmq_metadata::{
     BrokerId, Command, CreatePartitions, CreateTopic, DeleteTopic, Image, MIN_INSYNC_REPLICAS,
-    Rejection, RejectionCode, Reply, Scope, Topic, TopicConfigs, TopicId, TopicLayout, TopicName,
-    TopicRef,
+    Rejection, RejectionCode, Reply, Scope, Topic, TopicConfigs, TopicCreated, TopicId,
+    TopicLayout, TopicName, TopicRef,
 };
 use dmq_runtime::handle::Handle;
 use serde::Deserialize;
@@ -48,7 +49,7 @@ const TOPIC: &str = "/topics/{topic}";
 #[into_params(parameter_in = Path)]
 pub(crate) struct TopicPath {
     /// Topic name, or `id:` followed by the topic's UUID
-    topic: String,
+    pub(super) topic: String,
 }
 
 /// Creates a topic and its partitions.
@@ -226,19 +227,20 @@ pub(super) async fn list_topics(
     State(app): State<App>,
     Read { freshness, query }: Read<ListTopicsQuery>,
 ) -> Result<Response, ApiError> {
-    let limit = page_length(query.limit, LIMIT_MAX)?;
-    let after = query
-        .after
-        .as_deref()
-        .map(TopicName::parse)
-        .transpose()
-        .map_err(with_after_field)?;
+    let (after, limit) = page_bounds(&query)?;
     let view = app
         .retained_views
         .view(&app.handle, freshness, query.pin, query.at_index)
         .await?;
     let prefix = query.prefix.as_deref().unwrap_or_default();
     respond::viewed(&view, &page(&view.image, after.as_ref(), prefix, limit))
+}
+
+/// Returns the name that a page follows, and its length.
+pub(super) fn page_bounds(query: &ListTopicsQuery) -> Result<(Option<TopicName>, usize), ApiError> {
+    let limit = page_length(query.limit, LIMIT_MAX)?;
+    let after = query.after.as_deref().map(TopicName::parse);
+    Ok((after.transpose().map_err(with_after_field)?, limit))
 }
 
 pub(super) fn page_length(given: Option<u32>, max: u32) -> Result<usize, ApiError> {
@@ -273,7 +275,7 @@ fn page(image: &Image, after: Option<&TopicName>, prefix: &str, limit: usize) ->
     TopicList {
         topics,
         next,
-        total: image.counts().topics as u64,
+        total: image.counts().live_topics() as u64,
     }
 }
 
@@ -321,22 +323,27 @@ async fn create_partitions(
         assigned: write.body.assignments.as_deref().map(assigned),
     });
     let show = |reply: &Reply| match reply {
-        Reply::PartitionsCreated(topic) => Some(TopicSummary {
-            topic_name: topic.name.to_string(),
-            topic_id: topic.topic_id.0,
-            num_partitions: topic.partition_count,
-            replication_factor: topic.replication_factor,
-        }),
+        Reply::PartitionsCreated(topic) => Some(summary(topic)),
         _ => None,
     };
     submit_or_dry_run(&app, &write, command, show).await
 }
 
-/// Deletes a topic and its partitions.
+pub(super) fn summary(topic: &TopicCreated) -> TopicSummary {
+    TopicSummary {
+        topic_name: topic.name.to_string(),
+        topic_id: topic.topic_id.0,
+        num_partitions: topic.partition_count,
+        replication_factor: topic.replication_factor,
+    }
+}
+
+/// Deletes a topic and its partitions, at once or with a delay.
 #[utoipa::path(
     delete, path = TOPIC, tag = "topics", operation_id = "deleteTopic",
-    params(TopicPath, WriteQuery, IdempotencyKey),
+    params(TopicPath, DeleteTopicQuery, IdempotencyKey),
     responses(
+        (status = 200, description = "The result of a dry run", body = DeletionPreview),
         (status = 204, description = "Deleted"),
         (status = 404, description = "No such topic"),
         WriteErrors,
@@ -345,13 +352,25 @@ async fn create_partitions(
 pub(super) async fn delete_topic(
     State(app): State<App>,
     Path(path): Path<TopicPath>,
-    write: Write<WriteQuery, NoBody>,
+    write: Write<DeleteTopicQuery, NoBody>,
 ) -> Result<Response, ApiError> {
     let NoBody {} = write.body;
-    let command = Command::DeleteTopic(DeleteTopic {
+    let request = write.command(Command::DeleteTopic(DeleteTopic {
         topic: topic_ref(&path.topic)?,
-    });
-    let done = submit(&app, write.command(command)?).await?;
+        delay_ms: write.query.delay_ms.unwrap_or(0),
+    }))?;
+    if write.query.validate_only == Some(true) {
+        let show = |reply: &Reply| {
+            let Reply::TopicDeleted(deleted) = reply else {
+                return None;
+            };
+            let mut preview = DeletionPreview::default();
+            preview.delay_ms = deleted.delay_ms;
+            Some(preview)
+        };
+        return dry_run(&app, request, show).await;
+    }
+    let done = submit(&app, request).await?;
     Ok(respond::deleted(&done))
 }
 
@@ -369,8 +388,9 @@ pub(super) fn topic_ref(text: &str) -> Result<TopicRef, ApiError> {
 
 /// Looks up a topic, or returns a 404 error.
 pub(crate) fn find<'a>(image: &'a Image, topic: &TopicRef) -> Result<&'a Topic, ApiError> {
-    image.topic(topic).map(AsRef::as_ref).ok_or_else(|| {
-        let rule = "no such topic";
+    image.live_topic(topic).map(AsRef::as_ref).ok_or_else(|| {
+        let deleted = image.topic(topic).map(|topic| topic.explain_deletion());
+        let rule = deleted.as_deref().unwrap_or("no such topic");
         ApiError::from(match topic {
             TopicRef::Name(name) => {
                 Rejection::new(RejectionCode::UnknownTopicOrPartition, "topic", name, rule)

@@ -19,7 +19,7 @@ const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
 
 /// Routes that need more than the reader role, and the role each requires. Routes in `OPEN` need no
 /// account at all.
-const CHANGES: [(&str, &str); 41] = [
+const CHANGES: [(&str, &str); 43] = [
     ("DELETE /reassignments", "writer"),
     ("PUT /reassignments", "writer"),
     ("DELETE /reassignments/throttles", "writer"),
@@ -33,6 +33,8 @@ const CHANGES: [(&str, &str); 41] = [
     ("GET /kafka/scram-credentials", "admin"),
     ("PATCH /kafka/scram-credentials", "admin"),
     ("PATCH /topic-policies", "admin"),
+    ("DELETE /deleted-topics/{topic}", "admin"),
+    ("POST /deleted-topics/{topic}/undelete", "writer"),
     ("POST /elections", "writer"),
     ("POST /partitions:alter", "broker"),
     ("POST /producer-ids", "broker"),

@@ -60,6 +60,7 @@ fn admin_routes_match_the_expected_list() {
             "DELETE /brokers/1/quarantine",
             "PUT /brokers/1/quarantine",
             "PATCH /configs/users/1",
+            "DELETE /deleted-topics/1",
             "PUT /features",
             "PATCH /kafka/acls",
             "GET /kafka/authorizers",

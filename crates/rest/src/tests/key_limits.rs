@@ -27,7 +27,7 @@ async fn send(server: &TestServer, token: Option<&str>, key: &str) -> TestRespon
 /// account's next key is rejected.
 async fn flood(server: &TestServer, account: &str, token: Option<&str>) {
     let topic = TopicRef::Name("missing".parse().unwrap());
-    let operations = vec![Operation::DeleteTopic(DeleteTopic { topic }); 1_000];
+    let operations = vec![Operation::DeleteTopic(DeleteTopic::new(topic)); 1_000];
     let batch = Command::Batch(Batch { operations });
     for number in 0..250 {
         let request = CommandRequest {

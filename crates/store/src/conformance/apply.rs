@@ -158,9 +158,9 @@ pub async fn topic_can_be_deleted_and_recreated_in_one_batch(
             configs: TopicConfigs::parse([("retention.ms", "1000")]).expect("valid topic config"),
         })
     };
-    let delete = Command::DeleteTopic(DeleteTopic {
-        topic: TopicRef::Id(TopicId(Uuid::from_u128(0xa1))),
-    });
+    let delete = Command::DeleteTopic(DeleteTopic::new(TopicRef::Id(TopicId(Uuid::from_u128(
+        0xa1,
+    )))));
     for command in [create(0xa1, 5), delete, create(0xa2, 2)] {
         let mut envelope = history.wrap(command);
         envelope.idempotency = None;

@@ -257,9 +257,9 @@ impl History {
 
     fn delete_topic(&mut self) -> Option<Command> {
         let partition = self.pick_partition()?;
-        Some(Command::DeleteTopic(DeleteTopic {
-            topic: TopicRef::Id(partition.topic_id),
-        }))
+        Some(Command::DeleteTopic(DeleteTopic::new(TopicRef::Id(
+            partition.topic_id,
+        ))))
     }
 
     fn elect(&mut self) -> Option<Command> {

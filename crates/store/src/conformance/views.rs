@@ -1,7 +1,7 @@
 //! Conformance cases for the views. They apply only to SQL databases.
 
 use super::controller::{
-    MIN_ISR_EXPECTATIONS, VIEW_EXPECTATIONS, controller_history, min_isr_history,
+    MIN_ISR_EXPECTATIONS, VIEW_EXPECTATIONS, controller_history, deletion_history, min_isr_history,
 };
 use super::history::History;
 use super::kafka::{KAFKA_VIEW_EXPECTATIONS, kafka_history};
@@ -56,6 +56,17 @@ pub async fn under_min_isr_view_caps_the_minimum_and_includes_offline_partitions
     backend: &dyn SqlBackend,
 ) -> Result<(), StoreError> {
     assert_queries(backend, &min_isr_history(), &MIN_ISR_EXPECTATIONS).await
+}
+
+/// A deleted topic has no leaders, but is no outage.
+pub async fn views_leave_out_deleted_topics(backend: &dyn SqlBackend) -> Result<(), StoreError> {
+    let expectations = [
+        ("SELECT count(*) FROM topics WHERE deleted", 1),
+        ("SELECT count(*) FROM topic_overview", 10),
+        ("SELECT count(*) FROM offline_partitions", 10),
+        ("SELECT count(*) FROM under_min_isr_partitions", 10),
+    ];
+    assert_queries(backend, &deletion_history(), &expectations).await
 }
 
 /// The views decode names that contain delimiters.

@@ -20,8 +20,8 @@ use super::statements::{
     DELETE_TOPICS,
 };
 use crate::sql::{
-    departures_text, directories_text, features_text, fingerprint_text, kafka_text, listeners_text,
-    reassignment_lists, related_text, settings, signed, stale_settings,
+    definition_text, departures_text, directories_text, features_text, fingerprint_text,
+    kafka_text, listeners_text, reassignment_lists, related_text, settings, signed, stale_settings,
 };
 use crate::store::Claim;
 use crate::{Checkpoint, RowChanges};
@@ -196,6 +196,13 @@ fn topic_columns<'r, C: Columns<&'r Topic>>(table: C) -> C {
         })
         .time("created_at", |row| row.created_at.0)
         .column("created_index", |row| signed(row.created_index.0))
+        .column("deleted", Topic::is_deleted)
+        .column("deletion_start_ms", |row| {
+            Some(signed(row.deletion?.starts_at.0))
+        })
+        .column("deletion_end_ms", |row| {
+            Some(signed(row.deletion?.ends_at.0))
+        })
 }
 
 fn partition_columns<'r, C: Columns<&'r Partition>>(table: C) -> C {
@@ -297,6 +304,7 @@ fn add_events(statement: &mut Combined<'_>, rows: &RowChanges) {
         .column("old_value", |row| row.config.as_ref()?.old_value.as_deref())
         .column("new_value", |row| row.config.as_ref()?.new_value.as_deref())
         .column("related", |row| related_text(row))
+        .column("topic_definition", |row| definition_text(row))
         .insert();
 }
 

@@ -46,7 +46,7 @@ async fn hash_rows<D: Dialect>(
     // Level 0 has no rows and hashes every row to 0, but a stray row must change the sum.
     let level = level.max(FeatureLevel(1));
     hash += sum::<D>(connection, "topics", D::TOPICS, |row| {
-        Ok(row_hash(Row::Topic(&topic(row)?), level))
+        Ok(row_hash(Row::Topic(&topic(row, level)?), level))
     })
     .await?;
     hash += sum::<D>(

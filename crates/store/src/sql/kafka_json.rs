@@ -1,13 +1,14 @@
 //! Encodes and decodes the JSON columns with the state of Kafka brokers, with quarantines, and with
-//! the subjects of events.
+//! the subjects and topics of events.
 
-use dmq_metadata::events::{Event, EventSubject};
+use dmq_metadata::events::{Event, EventSubject, TopicDefinition};
 use dmq_metadata::kafka::{BrokerFeature, Registration};
 use dmq_metadata::quarantine::{Origin, Quarantine, Stage};
 use dmq_metadata::{
-    Broker, BrokerId, Departure, Directories, DirectoryId, LeaderEpoch, Partition, WallTime,
+    Broker, BrokerId, Departure, Directories, DirectoryId, LeaderEpoch, Partition, TopicConfigs,
+    WallTime,
 };
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::{SqlError, SqlRow};
 
@@ -32,6 +33,19 @@ pub(crate) fn departures_text(partition: &Partition) -> Option<String> {
 pub(crate) fn related_text(event: &Event) -> Option<String> {
     let related = event.related.iter().map(ToString::to_string);
     (related.len() > 0).then(|| related.collect::<Value>().to_string())
+}
+
+/// Encodes the `topic_definition` column of `cluster_events`.
+pub(crate) fn definition_text(event: &Event) -> Option<String> {
+    let topic = event.topic.as_deref()?;
+    let configs = topic.configs.iter();
+    let configs = configs.map(|(name, value)| (name.to_owned(), value.into()));
+    let definition = json!({
+        "numPartitions": topic.partition_count,
+        "replicationFactor": topic.replication_factor,
+        "configs": configs.collect::<Map<_, _>>(),
+    });
+    Some(definition.to_string())
 }
 
 /// Encodes the `kafka` column of `brokers`.
@@ -90,6 +104,24 @@ pub(super) fn departures(row: &impl SqlRow) -> Result<Box<[Departure]>, SqlError
     let parse = |value: &Value| value.as_array()?.iter().map(departure).collect();
     let expected = "expected a list of broker IDs with leader epochs";
     Ok(nullable(row, "isr_departures", expected, parse)?.unwrap_or_default())
+}
+
+pub(super) fn definition(row: &impl SqlRow) -> Result<Option<Box<TopicDefinition>>, SqlError> {
+    let parse = |value: &Value| {
+        let configs = value["configs"].as_object()?.iter();
+        let configs = configs.map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())));
+        Some(Box::new(TopicDefinition {
+            partition_count: value["numPartitions"].as_u64()?.try_into().ok()?,
+            replication_factor: value["replicationFactor"].as_u64()?.try_into().ok()?,
+            configs: TopicConfigs::from_stored(configs.collect::<Option<Vec<_>>>()?),
+        }))
+    };
+    nullable(
+        row,
+        "topic_definition",
+        "expected a topic's counts and configs",
+        parse,
+    )
 }
 
 pub(super) fn related(row: &impl SqlRow) -> Result<Vec<EventSubject>, SqlError> {

@@ -6,10 +6,10 @@ use dmq_metadata::encoding::decode_outcome;
 use dmq_metadata::events::{ConfigChange, Event, EventId, EventKind, EventSubject};
 use dmq_metadata::{
     AppId, Broker, BrokerEpoch, BrokerId, BrokerIncarnation, ClusterId, DedupEntry, DedupKey,
-    Directories, DirectoryId, Eligible, FeatureLevel, Fingerprint, Group, Host, IdempotencyKey,
-    Incarnation, JobId, LeaderEpoch, LeaderRecovery, LogIndex, LogTime, NodeId, Partition,
-    PartitionEpoch, PartitionId, Principal, Property, Rack, Reassignment, Scope, StateHash, Term,
-    Topic, TopicConfigs, TopicId, TopicName, WallTime,
+    Deletion, Directories, DirectoryId, Eligible, FeatureLevel, Fingerprint, Group, Host,
+    IdempotencyKey, Incarnation, JobId, LeaderEpoch, LeaderRecovery, LogIndex, LogTime, NodeId,
+    Partition, PartitionEpoch, PartitionId, Principal, Property, Rack, Reassignment, Scope,
+    StateHash, Term, Topic, TopicConfigs, TopicId, TopicName, WallTime,
 };
 use uuid::Uuid;
 
@@ -17,7 +17,7 @@ use super::{SqlError, SqlRow, broker_json, json, kafka_json};
 use crate::{Checkpoint, Owner, Position, RowChanges, StoredConfiguration};
 
 /// Decodes a `topics` row whose `configs` column aggregates its `topic_configs` rows.
-pub(super) fn topic(row: &impl SqlRow) -> Result<Topic, SqlError> {
+pub(super) fn topic(row: &impl SqlRow, level: FeatureLevel) -> Result<Topic, SqlError> {
     let configs: String = row.value("configs")?;
     let pairs: Vec<(String, String)> = json("configs", &configs)?;
     Ok(Topic {
@@ -28,7 +28,24 @@ pub(super) fn topic(row: &impl SqlRow) -> Result<Topic, SqlError> {
         created_at: WallTime(row.value("created_at_ms")?),
         created_index: LogIndex(unsigned(row, "created_index")?),
         configs: TopicConfigs::from_stored(pairs),
+        deletion: if level >= FeatureLevel::DELAYED_DELETION {
+            deletion(row)?
+        } else {
+            None
+        },
     })
+}
+
+fn deletion(row: &impl SqlRow) -> Result<Option<Deletion>, SqlError> {
+    let is_deleted: bool = row.value("deleted")?;
+    if !is_deleted && row.value::<Option<i64>>("deletion_end_ms")?.is_none() {
+        return Ok(None);
+    }
+    Ok(Some(Deletion {
+        starts_at: LogTime(unsigned(row, "deletion_start_ms")?),
+        ends_at: LogTime(unsigned(row, "deletion_end_ms")?),
+        is_undone: !is_deleted,
+    }))
 }
 
 /// Decodes a `partitions` row. Newer columns are read only at the feature levels that use them,
@@ -148,6 +165,11 @@ pub(super) fn event(row: &impl SqlRow, level: FeatureLevel) -> Result<Event, Sql
             kafka_json::related(row)?
         } else {
             Vec::new()
+        },
+        topic: if level >= FeatureLevel::DELAYED_DELETION {
+            kafka_json::definition(row)?
+        } else {
+            None
         },
         job: job.map(|id| JobId(id.cast_unsigned())),
         actor: parsed(row, "actor", Principal::parse)?,

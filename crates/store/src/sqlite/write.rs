@@ -6,8 +6,9 @@ use rusqlite::{Connection, Result, params, params_from_iter};
 
 use super::insert::insert;
 use crate::sql::{
-    departures_text, directories_text, features_text, fingerprint_text, kafka_text, listeners_text,
-    nonce_text, reassignment_lists, related_text, settings, signed, stale_settings,
+    definition_text, departures_text, directories_text, features_text, fingerprint_text,
+    kafka_text, listeners_text, nonce_text, reassignment_lists, related_text, settings, signed,
+    stale_settings,
 };
 use crate::store::Claim;
 use crate::{Checkpoint, RowChanges, SCHEMA_VERSION};
@@ -16,7 +17,8 @@ use crate::{Checkpoint, RowChanges, SCHEMA_VERSION};
 /// of reporting the conflict.
 const PUT_TOPIC: &str = "
     INSERT INTO topics
-        (topic_id, name, partition_count, replication_factor, created_at_ms, created_index)";
+        (topic_id, name, partition_count, replication_factor, created_at_ms, created_index, deleted,
+         deletion_start_ms, deletion_end_ms)";
 const PUT_CONFIG: &str = "REPLACE INTO topic_configs (topic_id, name, value)";
 const PUT_PARTITION: &str = "
     REPLACE INTO partitions
@@ -32,7 +34,7 @@ const PUT_GROUP: &str = "
 const PUT_EVENT: &str = "
     INSERT INTO cluster_events
         (log_index, position, occurred_at_ms, kind, ordinal, subject, job_id, actor, message, evidence, config_name,
-         old_value, new_value, related)";
+         old_value, new_value, related, topic_definition)";
 const PUT_DEDUP: &str = "
     REPLACE INTO request_dedup
         (principal, idempotency_key, fingerprint, entry_index, log_time_ms, outcome)";
@@ -166,6 +168,9 @@ fn put_topics(connection: &Connection, rows: &RowChanges) -> Result<()> {
             row.replication_factor,
             row.created_at.0,
             signed(row.created_index.0),
+            row.is_deleted(),
+            row.deletion.map(|it| signed(it.starts_at.0)),
+            row.deletion.map(|it| signed(it.ends_at.0)),
         ])
     })
 }
@@ -261,6 +266,7 @@ fn put_events(connection: &Connection, rows: &RowChanges) -> Result<()> {
             config.and_then(|it| it.old_value.as_ref()),
             config.and_then(|it| it.new_value.as_ref()),
             related_text(row),
+            definition_text(row),
         ])
     })
 }

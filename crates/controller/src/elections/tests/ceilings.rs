@@ -133,9 +133,7 @@ fn ceiling_ends_when_its_replica_returns_rejoins_or_leaves() {
             scene.heartbeat(1);
         },
         |scene| {
-            scene.run(Command::DeleteTopic(DeleteTopic {
-                topic: by_name("t"),
-            }));
+            scene.run(Command::DeleteTopic(DeleteTopic::new(by_name("t"))));
         },
     ];
     for (change, left) in changes.into_iter().zip([1, 1, 1, 0]) {

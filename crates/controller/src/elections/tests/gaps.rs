@@ -101,7 +101,7 @@ fn gap_is_forgotten_with_its_replica_but_not_in_a_restart() {
         |scene| scene.wipe(1),
         |scene| {
             let topic = by_name("t");
-            scene.run(Command::DeleteTopic(DeleteTopic { topic }));
+            scene.run(Command::DeleteTopic(DeleteTopic::new(topic)));
         },
         |scene| scene.register(1),
     ];

@@ -155,9 +155,9 @@ impl Call {
                 configs: TopicConfigs::parse([("retention.ms", mark.to_string().as_str())])
                     .expect("a valid topic config"),
             }),
-            Self::DeleteTopic(topic) => Command::DeleteTopic(DeleteTopic {
-                topic: TopicRef::Name(name(topic)),
-            }),
+            Self::DeleteTopic(topic) => {
+                Command::DeleteTopic(DeleteTopic::new(TopicRef::Name(name(topic))))
+            }
             Self::UpdatePartition {
                 topic,
                 leader,

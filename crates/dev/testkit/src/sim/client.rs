@@ -218,7 +218,7 @@ impl Client {
         let topics: Vec<_> = view.image.topics().collect();
         let id = self.rng.pick(&topics)?.id;
         let topic = TopicRef::Id(id);
-        Some(self.write(Command::DeleteTopic(DeleteTopic { topic })))
+        Some(self.write(Command::DeleteTopic(DeleteTopic::new(topic))))
     }
 
     fn write(&mut self, command: Command) -> Task {

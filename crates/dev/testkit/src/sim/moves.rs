@@ -292,7 +292,7 @@ fn complete_copy(image: &Image, is_chaos: bool, rng: &mut Rng) -> Option<Command
     let topic = TopicRef::Id(row.topic_id);
     let Some(leader) = row.leader else {
         // Its only complete replica may be gone for good.
-        return (!is_chaos).then_some(Command::DeleteTopic(DeleteTopic { topic }));
+        return (!is_chaos).then_some(Command::DeleteTopic(DeleteTopic::new(topic)));
     };
     let is_recovered = row.recovery == LeaderRecovery::Recovered;
     let isr = row

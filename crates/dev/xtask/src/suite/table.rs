@@ -230,6 +230,8 @@ pub(super) const SUITES: [Suite; 27] = [
                 "overtakes",
                 "migration_with_sasl_plain",
                 "known_overlaps",
+                "busy_topic_returns",
+                "commits_meanwhile",
             ],
             ..Form::whole(180)
         }),

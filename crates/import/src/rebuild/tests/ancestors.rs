@@ -82,7 +82,7 @@ fn backup_shows_that_a_broker_is_behind_even_without_its_copy() {
     let old = Quorum::new(9_000);
     let mut new = Quorum::restored(old.image.clone());
     let topic = TopicRef::Name("orders".parse().unwrap());
-    new.run(Command::DeleteTopic(DeleteTopic { topic }));
+    new.run(Command::DeleteTopic(DeleteTopic::new(topic)));
     let (mut copies, end) = (Copies::new(), old.image.kafka_offset());
     copies.add(1, &new);
     assert!(rebuilt(copies.sources()).image.is_lost_offset(end));

@@ -1,6 +1,7 @@
 //! Imports the snapshots and logs that we serve.
 
 use dmq_ids::Rng;
+use dmq_metadata::Topic;
 use dmq_metadata::kafka::import::Lineage;
 use dmq_metadata::kafka::{
     Acl, AclOperation, EntityName, PatternType, Permission, QuotaEntity, ResourceType,
@@ -19,7 +20,8 @@ use crate::migrate::import::{Options, Position, ReadError, Replay};
 fn rows(image: &Image) -> Vec<String> {
     let topics = image.topics().map(|row| {
         let size = (row.partition_count, row.replication_factor);
-        format!("{} {} {size:?} {:?}", row.id, row.name, row.configs)
+        let configs = dmq_metadata::kafka::topic_configs(image, row);
+        format!("{} {} {size:?} {configs:?}", row.id, row.name)
     });
     let partitions = image.partitions().map(|row| {
         let directories: Vec<_> = row
@@ -143,7 +145,14 @@ fn importing_any_snapshot_and_the_log_after_it_gives_the_same_rows() {
 fn unsent_rows(image: &Image) -> Vec<String> {
     let properties = image.properties();
     let properties = properties.filter(|row| matches!(row.scope, Scope::User(_) | Scope::Cordons));
-    let topics = image.topics().map(|row| format!("{row:?}"));
+    // A rebuild restarts the delay of a deletion.
+    let topics = image.topics().map(|row| {
+        let untimed = Topic {
+            deletion: None,
+            ..Topic::clone(row)
+        };
+        format!("{untimed:?} {}", row.is_deleted())
+    });
     let moves = image.moving_partitions();
     let moves = moves.map(|row| format!("{:?}", row.reassignment));
     let brokers = image.brokers();

@@ -37,7 +37,14 @@ pub(super) fn draw(cluster: &Cluster, rng: &mut Rng) -> Command {
             create.configs = TopicConfigs::parse([("retention.ms", "5")]).unwrap();
             Command::CreateTopic(create)
         }
-        2 => Command::DeleteTopic(DeleteTopic { topic: by_name }),
+        2 => match rng.below(4) {
+            0 => Command::UndeleteTopic(dmq_metadata::UndeleteTopic { topic: by_name }),
+            1 => Command::ExpireDeletions(dmq_metadata::ExpireDeletions),
+            _ => Command::DeleteTopic(DeleteTopic {
+                topic: by_name,
+                delay_ms: rng.between(0, 1),
+            }),
+        },
         3 => Command::CreatePartitions(CreatePartitions {
             topic: by_name,
             count: 2 * id,

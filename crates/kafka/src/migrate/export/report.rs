@@ -38,6 +38,21 @@ pub fn left_behind(image: &Image) -> Vec<String> {
             policy.pattern
         )
     }));
+    let suspended = image.topics().filter(|topic| topic.deletion.is_some());
+    lines.extend(suspended.map(|topic| {
+        let name = &topic.name;
+        if topic.is_deleted() {
+            format!(
+                "topic {name} is deleted but not purged, so KRaft will get it without leaders and \
+                 with unlimited retention; undelete or purge it first, or delete it again"
+            )
+        } else {
+            format!(
+                "topic {name} was just undeleted, so KRaft will keep its retention and compaction \
+                 suspended; export again in an hour, or set its configs afterwards"
+            )
+        }
+    }));
     let groups = image.groups().count();
     if groups > 0 {
         lines.push(format!(

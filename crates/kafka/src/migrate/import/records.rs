@@ -71,6 +71,10 @@ pub fn record_version_max(kind: u64) -> Option<u64> {
 
 impl Record {
     pub(crate) fn decode(value: &[u8]) -> DecodeResult<Self> {
+        // Our own logs can register and unregister a placeholder with the ID -1, which is no broker.
+        if matches!(value, [1, 0 | 1, _, 0xff, 0xff, 0xff, 0xff, ..]) {
+            return Ok(Self::NoOp);
+        }
         let fields = &mut Fields::new(value);
         let (frame, kind, version) = (fields.varint()?, fields.varint()?, fields.varint()?);
         if frame != 1 {

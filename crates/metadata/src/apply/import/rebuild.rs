@@ -19,6 +19,7 @@ use crate::rows::rejection::Rejection;
 use crate::rows::scope::Scope;
 use crate::rows::topic::Topic;
 use crate::rows::undo::Undo;
+use crate::rules::deletion;
 use crate::rules::kafka::configs::{property_value_at, topic_configs};
 use crate::rules::kafka::{holds, lost_offsets};
 
@@ -90,6 +91,9 @@ impl Builder {
         let abandoned = lost_offsets::abandon(end, &ends);
         self.image.update(abandoned.as_slice())?;
         self.record_minimums(backup, past)?;
+        if self.level_max >= FeatureLevel::DELAYED_DELETION {
+            self.resume_deletions(backup)?;
+        }
         if self.level_max < FeatureLevel::TOPIC_POLICIES {
             let policies = self.image.configs_in(&Scope::TopicPolicies);
             let deletions: Vec<_> = policies
@@ -112,6 +116,19 @@ impl Builder {
         quarantined.extend(known.filter(|id| self.image.broker(*id).is_some()));
         history::record_rebuild(&mut self.image, self.time, quarantined, backup);
         self.hold_missing(lineage)
+    }
+
+    fn resume_deletions(&mut self, backup: Option<&Image>) -> Result<(), Rejection> {
+        let image = &self.image;
+        let topics = image
+            .topics()
+            .filter(|topic| deletion::has_configs_of_deletion(topic));
+        let changes = topics.map(|topic| {
+            let backed_up = backup.and_then(|backup| backup.topic_by_id(topic.id));
+            deletion::rebuilt(image, topic, backed_up.map(AsRef::as_ref))
+        });
+        let changes: Vec<Change> = changes.collect();
+        Ok(self.image.update(&changes)?)
     }
 
     /// A broker that is shutting down is in no ISR, so one that is has the flag from a quarantine.

@@ -46,6 +46,7 @@ impl Builder {
             replication_factor: u32::try_from(factor).unwrap_or(u32::MAX),
             created_at: self.time,
             created_index: self.index,
+            deletion: None,
             configs: TopicConfigs::from_stored(pairs),
         };
         check_topic(&self.image, &topic)?;

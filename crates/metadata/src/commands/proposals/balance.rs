@@ -23,9 +23,8 @@ pub fn interval_seconds(image: &Image) -> Option<u64> {
 pub fn elections(image: &Image) -> impl Iterator<Item = Operation> {
     let mut excluded = image.demoted_brokers();
     excluded.extend(image.quarantines().map(|(id, _)| id));
-    let imbalanced = image.partitions().filter(|row| !row.has_preferred_leader());
-    let imbalanced = imbalanced.take(image.counts().preferred_leader_imbalance);
-    imbalanced
+    image
+        .imbalanced_partitions()
         .filter(|row| can_elect_preferred(image, row))
         .filter(|row| {
             let leader = kept_leaders::leader_of(image, row);

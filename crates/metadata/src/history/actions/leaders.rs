@@ -11,6 +11,7 @@ use crate::rows::ids::{BrokerId, TopicId, WallTime};
 use crate::rows::names::Principal;
 use crate::rows::partition::PartitionKey;
 use crate::rows::scope::Scope;
+use crate::rows::topic::Topic;
 
 /// An outage of more topics than this is grouped.
 const SEPARATE_TOPICS_MAX: usize = 10;
@@ -35,7 +36,12 @@ impl Collector<'_> {
             let Some(old) = self.before.partition(new.topic_id, new.partition_id) else {
                 continue;
             };
-            if old.leader.is_none() == new.leader.is_none() {
+            // A deletion is no outage, but an undelete can start one.
+            if self.topic(new.topic_id).is_some_and(Topic::is_deleted) {
+                continue;
+            }
+            let was_offline = old.leader.is_none() && self.before.is_live(old);
+            if was_offline == new.leader.is_none() {
                 flipped.remove(&new.key());
             } else {
                 flipped.insert(new.key(), new.leader.is_none());

@@ -12,6 +12,7 @@ use crate::rows::ids::{BrokerId, JobId, TopicId};
 use crate::rows::log_ends::Coverage;
 use crate::rows::names::Principal;
 use crate::rows::partition::{Partition, Reassignment};
+use crate::rows::topic::Topic;
 
 /// The clean elections of more topics than this share one action. The balancer would otherwise
 /// follow a broker's single fence with thousands of events.
@@ -64,7 +65,10 @@ impl Collector<'_> {
                     ..group(EventKind::UncleanElection)
                 })
             } else {
-                let is_elected = is_election && replicas.is_none() && old.leader != new.leader;
+                let is_elected = is_election
+                    && replicas.is_none()
+                    && old.leader != new.leader
+                    && !self.topic(new.topic_id).is_some_and(Topic::is_deleted);
                 is_elected.then(|| group(EventKind::LeaderElected))
             };
             let replicas = replicas.and_then(|group| of_completion(group, old, new));

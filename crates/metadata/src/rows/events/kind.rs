@@ -117,6 +117,9 @@ kinds! {
     /// This and the later kinds need level 11.
     TopicPolicySet = "TOPIC_POLICY_SET", "set" "topic policy";
     TopicPolicyDeleted = "TOPIC_POLICY_DELETED", "deleted" "topic policy";
+    TopicUndeleted = "TOPIC_UNDELETED", "undeleted" "topic";
+    /// The delay of a topic's deletion has ended, or an admin has ended it.
+    TopicPurged = "TOPIC_PURGED", "purged" "topic";
 }
 
 impl EventKind {

@@ -22,6 +22,8 @@ pub struct Span {
     pub topics: Vec<TopicEdit>,
     /// Unchanged SCRAM credentials, whose records come before those of the entry's rows.
     pub repeated: Vec<Change>,
+    /// Whether the entry's first record registers the placeholder broker, or its last one removes it.
+    pub placeholder: Option<bool>,
 }
 
 /// The difference between a topic row and the one that it replaces.

@@ -86,7 +86,7 @@ fn disabled_deletion_binds_every_command_in_any_cluster() {
         cluster.expect(set(DEFAULTS, name, "FALSE"));
         cluster.expect_rejection(delete("orders"), TopicDeletionDisabled, name);
         let topic = by_name("orders");
-        let operations = vec![Operation::DeleteTopic(DeleteTopic { topic })];
+        let operations = vec![Operation::DeleteTopic(DeleteTopic::new(topic))];
         let transaction = Command::Transaction(Transaction {
             then: operations.clone(),
             ..Transaction::default()

@@ -4,6 +4,8 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use crate::image::Image;
 use crate::rows::config::{NamedConfig, REMOTE_STORAGE};
 use crate::rows::ids::FeatureLevel;
@@ -12,6 +14,7 @@ use crate::rows::rejection::Rejection;
 use crate::rows::scope::Scope;
 use crate::rows::topic::Topic;
 use crate::rules::config::Rules;
+use crate::rules::deletion;
 
 /// Returns the topic's overrides that brokers receive, sorted by name.
 pub fn topic_configs<'a>(image: &Image, topic: &'a Topic) -> Vec<(&'a str, String)> {
@@ -20,12 +23,17 @@ pub fn topic_configs<'a>(image: &Image, topic: &'a Topic) -> Vec<(&'a str, Strin
 
 /// Like [`topic_configs`], given all that it needs to know about the cluster.
 pub(super) fn sent_configs(topic: &Topic, has_tiered_storage: bool) -> Vec<(&str, String)> {
-    let all = topic.configs.iter();
-    all.filter(|config| has_tiered_storage || *config != (REMOTE_STORAGE, "true"))
-        .filter_map(|(name, value)| {
-            Some((name, sent(Rules::WIDEST, None, name, value)?.to_owned()))
-        })
-        .collect()
+    let own = topic.configs.iter();
+    let own = own
+        .filter(|config| has_tiered_storage || *config != (REMOTE_STORAGE, "true"))
+        .filter_map(|(name, value)| Some((name, sent(Rules::WIDEST, None, name, value)?)));
+    let all: BTreeMap<_, _> = own
+        .chain(deletion::overrides(topic).iter().copied())
+        .collect();
+    let owned = all
+        .into_iter()
+        .map(|(name, value)| (name, value.to_owned()));
+    owned.collect()
 }
 
 /// Returns the value that brokers receive for a config at the highest feature level, or `None` if

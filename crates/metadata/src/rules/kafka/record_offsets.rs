@@ -5,6 +5,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::configs::sent_configs;
+use crate::image::Image;
 use crate::rows::changes::Change;
 use crate::rows::ids::{TopicId, WallTime};
 use crate::rows::kafka::record_offsets::{Span, TopicEdit, has_records, is_transaction};
@@ -13,20 +14,41 @@ use crate::rows::topic::Topic;
 /// The records that begin and end a transaction.
 const TRANSACTION_MARKERS: usize = 2;
 
+/// What the records of an entry depend on, from before the entry.
+pub(crate) struct Before {
+    topics: OrdMap<TopicId, Arc<Topic>>,
+    has_tiered_storage: bool,
+    has_placeholder: bool,
+}
+
+impl Before {
+    /// Returns `None` unless the cluster serves Kafka.
+    pub(crate) fn of(image: &Image) -> Option<Self> {
+        image.serves_kafka().then(|| Self {
+            topics: image.topic_rows().clone(),
+            has_tiered_storage: image.has_tiered_storage(),
+            has_placeholder: image.has_placeholder_broker(),
+        })
+    }
+}
+
 impl Span {
-    /// Returns the span of an entry whose first record is at `start`, or `None` if it has no
-    /// records. `topics` holds the topics from before the entry, and `tiered` whether the cluster
-    /// has tiered storage before and after it.
+    /// Returns the span of an entry, or `None` if it has no records. `image` already has its rows.
     pub(crate) fn of(
-        start: u64,
+        before: Before,
+        image: &Image,
         timestamp: WallTime,
-        mut topics: OrdMap<TopicId, Arc<Topic>>,
-        tiered: (bool, bool),
         rows: &[Change],
         repeated: Vec<Change>,
         is_noop: bool,
     ) -> Option<Self> {
-        let (mut records, mut edits) = (usize::from(is_noop) + repeated.len(), Vec::new());
+        let (start, mut topics) = (image.kafka_offset(), before.topics);
+        let tiered = (before.has_tiered_storage, image.has_tiered_storage());
+        let placeholder = Some(image.has_placeholder_broker());
+        let placeholder = placeholder.filter(|exists| *exists != before.has_placeholder);
+        let mut records =
+            usize::from(is_noop) + usize::from(placeholder.is_some()) + repeated.len();
+        let mut edits = Vec::new();
         for row in rows {
             records += match row {
                 Change::PutTopic(new) => {
@@ -51,6 +73,7 @@ impl Span {
             timestamp,
             topics: edits,
             repeated,
+            placeholder,
         })
     }
 }

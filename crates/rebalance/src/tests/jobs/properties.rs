@@ -77,7 +77,7 @@ impl Controller {
             }
             11 if rng.once_in(5) => {
                 let topic = TopicRef::Id(key(2, 0).0);
-                self.apply(Command::DeleteTopic(DeleteTopic { topic }));
+                self.apply(Command::DeleteTopic(DeleteTopic::new(topic)));
             }
             12 if self.moving().contains(&any) => self.revert(any),
             _ => self.catch_up(any),

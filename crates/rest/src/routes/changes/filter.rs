@@ -71,6 +71,7 @@ impl Filter {
     pub(super) fn wants(&self, row: &LoggedRow) -> bool {
         match row {
             LoggedRow::OfTopic(name, change) => self.wants_change(change) && self.wants_topic(name),
+            LoggedRow::Other(Change::PutPartition(_)) => false,
             LoggedRow::Other(change) => self.wants_change(change),
             LoggedRow::Level(_) => self.has(Kind::Features),
         }
@@ -78,9 +79,11 @@ impl Filter {
 
     fn wants_change(&self, change: &Change) -> bool {
         match change {
-            Change::PutTopic(_) => self.has(Kind::Topics),
+            Change::PutTopic(topic) if !topic.is_deleted() => self.has(Kind::Topics),
             // Deleting a topic is the only event that removes partitions.
-            Change::DeleteTopic(_) => self.has(Kind::Topics) || self.has(Kind::Partitions),
+            Change::PutTopic(_) | Change::DeleteTopic(_) => {
+                self.has(Kind::Topics) || self.has(Kind::Partitions)
+            }
             Change::PutPartition(_) => self.has(Kind::Partitions),
             Change::PutBroker(_) | Change::DeleteBroker(_) => self.has(Kind::Brokers),
             Change::PutProperty(row) => self.has(kind_of(&row.scope)),
@@ -140,6 +143,9 @@ pub(super) fn render(row: &LoggedRow) -> Option<ChangedRow> {
 
 fn of_topic(name: &TopicName, change: &Change) -> Option<ChangedRow> {
     match change {
+        Change::PutTopic(topic) if topic.is_deleted() => {
+            of_topic(name, &Change::DeleteTopic(topic.id))
+        }
         Change::PutTopic(topic) => Some(ChangedRow::Topic {
             topic_name: name.to_string(),
             topic_id: topic.id.0,

@@ -97,10 +97,11 @@ export function metadataReader(quorum) {
 const OBSERVATION_MAX_AGE_MS = 10000;
 
 /**
- * The brokers' disks and warnings can change without a new index.
+ * The brokers' disks, the warnings and the time until a purge can change without a new index.
  * @param {{body: any, at: number}} reply
  */
 function hasExpired({ body, at }) {
-  const isObserved = body.logDirectories?.length || body.warnings?.length;
+  const isObserved =
+    body.logDirectories?.length || body.warnings?.length || body.topics?.[0]?.purgeInMs;
   return Boolean(isObserved) && performance.now() - at > OBSERVATION_MAX_AGE_MS;
 }

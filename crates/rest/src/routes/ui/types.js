@@ -146,6 +146,13 @@
  */
 
 /**
+ * @typedef {object} DeletedTopic
+ * @property {string} topicName
+ * @property {number} numPartitions
+ * @property {number} purgeInMs
+ */
+
+/**
  * @typedef {object} TopicSize A topic in `GET /sizes/topics`.
  * @property {string} topicName
  * @property {number} bytes

@@ -1,6 +1,6 @@
 // The list of topics, and one topic's details.
 
-import { bytes, number } from "../format.js";
+import { bytes, duration, number } from "../format.js";
 import { parentOf } from "../navigation.js";
 import { PAGE_SIZE, emptyPage, numberedPager, offsetOf } from "../pager.js";
 import { sizesNote, topicSizes } from "../sizes.js";
@@ -13,7 +13,7 @@ import { settingsCard } from "./settings.js";
 /** @import { Read } from "../api.js" */
 /** @import { View } from "../main.js" */
 /** @import { Route } from "../route.js" */
-/** @import { Summary, Topic, TopicSize } from "../types.js" */
+/** @import { DeletedTopic, Summary, Topic, TopicSize } from "../types.js" */
 /** @import { Column } from "../widgets.js" */
 
 /** @type {Column<Topic>[]} */
@@ -37,6 +37,13 @@ const COLUMNS = [
     style: "number",
     cell: replicas,
   },
+];
+
+/** @type {Column<DeletedTopic>[]} */
+const DELETED_COLUMNS = [
+  { title: "Name", style: "name", cell: ({ topicName: topic }) => link({ topic }, topic) },
+  { title: "Partitions", style: "number", cell: (row) => number(row.numPartitions) },
+  { title: "Time left", style: "number", cell: (row) => duration(row.purgeInMs) },
 ];
 
 /** @param {Topic} topic */
@@ -101,12 +108,28 @@ export async function topicsView(requested, read) {
     limit: PAGE_SIZE,
   });
   const tools = [numberedPager(route, summary.matchingTopics)];
-  const [topics, sizes] = await Promise.all([
+  const [topics, sizes, deleted] = await Promise.all([
     withRanges(read, summary.topics),
     topicSizes(summary.topics, false),
+    read("deleted-topics", { limit: PAGE_SIZE }),
   ]);
   const top = { id: "topics", title: "Topics", isWide: true, tools };
-  return [card(top, topicTable({ ...summary, topics }, route, sizes.known), sizesNote(sizes))];
+  const live = card(top, topicTable({ ...summary, topics }, route, sizes.known), sizesNote(sizes));
+  return deleted.total ? [live, deletedCard(deleted)] : [live];
+}
+
+/** @param {{topics: DeletedTopic[], total: number}} deleted */
+function deletedCard({ topics, total }) {
+  const top = { id: "deleted", title: "Deleted topics", isWide: true };
+  const rows = table({
+    label: top.title,
+    columns: DELETED_COLUMNS,
+    rows: topics,
+    key: (row) => row.topicName,
+    empty: "",
+  });
+  const more = total > topics.length ? `These are the first of ${number(total)}. ` : "";
+  return card(top, rows, note(`${more}To bring one back, run: dmqctl topics undelete NAME`));
 }
 
 /** @type {View} */
@@ -115,7 +138,7 @@ export async function topicView(route, read) {
   const tools = [link(parentOf(route), "Close")];
   const top = { id: "topic", title: `Topic ${route.topic}`, isWide: true, tools };
   const events = await recentEventsCard(read, route);
-  if (!topic) return [card(top, note("This topic does not exist.")), events];
+  if (!topic) return [card(top, note(await absence(read, route.topic ?? ""))), events];
   const size = (await topicSizes([topic], true)).known.get(topic.topicName);
   const total = (/** @type {number | undefined} */ value) =>
     size?.partitionBytes.includes(null) ? `at least ${bytes(value)}` : bytes(value);
@@ -131,6 +154,18 @@ export async function topicView(route, read) {
     settingsCard(read, `topics/${encodeURIComponent(topic.topicName)}`, "Settings"),
   ]);
   return [card(top, details), ...cards, events];
+}
+
+/**
+ * Explains why there is no live topic with this name.
+ * @param {Read} read
+ * @param {string} name
+ */
+async function absence(read, name) {
+  const [first] = (await read("deleted-topics", { prefix: name, limit: 1 })).topics;
+  if (first?.topicName !== name) return "This topic does not exist.";
+  const undo = `To bring it back, run: dmqctl topics undelete ${name}`;
+  return `This topic is deleted, and will be purged in ${duration(first.purgeInMs)}. ${undo}`;
 }
 
 /**
