@@ -91,7 +91,7 @@ pub use rows::{encoding, log_dirs};
 pub use rules::eligibility::{leaders_minimum_isr, minimum_isr};
 pub use rules::policies::{Policies, Violation};
 pub use rules::restart::StopImpact;
-pub use rules::{ceilings, kept_leaders, longest_log, quarantine, reassignment};
+pub use rules::{ceilings, kept_leaders, longest_log, quarantine, reassignment, retention};
 
 /// The event history: what was changed, when and by whom.
 pub mod events {

@@ -21,3 +21,4 @@ pub mod quarantine;
 pub mod reassignment;
 pub(crate) mod replay;
 pub(crate) mod restart;
+pub mod retention;

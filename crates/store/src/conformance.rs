@@ -6,6 +6,7 @@
 
 mod apply;
 mod controller;
+mod deletion;
 mod fencing;
 pub mod history;
 mod kafka;
@@ -18,6 +19,7 @@ use dmq_metadata::LogIndex;
 
 pub use self::apply::*;
 pub use self::controller::*;
+pub use self::deletion::*;
 pub use self::fencing::*;
 use self::history::{History, owner};
 pub use self::kafka::*;

@@ -52,7 +52,7 @@ impl Body for PurgeTopic {
     #[cfg(test)]
     fn example() -> Option<(Self, Reply)> {
         use crate::fixtures::{by_name, topic_id, topic_name};
-        let reply = Reply::TopicDeleted(crate::TopicDeleted {
+        let reply = Reply::TopicDeleted(crate::rows::reply::TopicDeleted {
             topic_id: topic_id("orders"),
             name: topic_name("orders"),
             delay_ms: 0,

@@ -6,8 +6,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::retention::{CLEANUP_POLICY, Loss, RETENTION_BYTES, RETENTION_MS, Retention};
 use crate::image::Image;
-use crate::rows::config::{ConfigSpec, MIN_INSYNC_REPLICAS, REMOTE_STORAGE};
+use crate::rows::config::{ConfigSpec, MIN_INSYNC_REPLICAS};
 use crate::rows::ids::{BrokerId, FeatureLevel, TopicId};
 use crate::rows::names::TopicName;
 use crate::rows::policy::TopicPolicy;
@@ -15,9 +16,6 @@ use crate::rows::rejection::{Rejection, RejectionCode};
 use crate::rows::scope::Scope;
 use crate::rows::topic::Topic;
 
-const CLEANUP_POLICY: &str = "cleanup.policy";
-const RETENTION_MS: &str = "retention.ms";
-const RETENTION_BYTES: &str = "retention.bytes";
 /// The topic configs that policies depend on, and that a topic can inherit from its brokers.
 const INHERITED: [&str; 4] = [
     CLEANUP_POLICY,
@@ -64,9 +62,6 @@ pub struct Violation<'a> {
 struct Effective {
     min_isr: u32,
     retention_ms: u64,
-    retention_bytes: u64,
-    is_compacted: bool,
-    is_tiered: bool,
 }
 
 /// The policies that match one topic.
@@ -199,55 +194,26 @@ impl<'a> Matching<'a> {
     ) -> Result<(), Rejection> {
         for &broker in brokers {
             let (old, new) = (before.on(broker), after.on(broker));
+            self.check_losses(before.retention(broker), after.retention(broker))?;
             let is_shorter = new.retention_ms < old.retention_ms;
-            if old.is_compacted && !new.is_compacted {
-                self.check_unprotected("losing compaction")?;
-            }
-            // For a coordinator's topic, this is a repair.
-            if !old.is_compacted && new.is_compacted && !self.topic.is_internal() {
-                self.check_unprotected("compaction, which deletes a key's older records")?;
-            }
-            if is_shorter || new.retention_bytes < old.retention_bytes {
-                self.check_unprotected("a shorter retention")?;
-            }
-            if old.is_tiered && !new.is_tiered {
-                self.check_unprotected("losing its remote logs")?;
-            }
             reject(self.too_short_retention(new).filter(|_| is_shorter))?;
-            reject(
-                self.too_low_min_isr(new)
-                    .filter(|_| new.min_isr < old.min_isr),
-            )?;
-            if let Some(name) = self.incomparable(before, after, broker) {
-                self.check_unprotected(&format!(
-                    "a change of {name} from or to the value in the brokers' server.properties, \
-                     which the controller cannot read; an admin can lift the protection for this \
-                     one change"
-                ))?;
-            }
+            reject(self.too_low_min_isr(new).filter(|_| new.min_isr < old.min_isr))?;
         }
         Ok(())
     }
 
-    /// Returns a config whose edit may discard records, depending on a broker's static value.
-    fn incomparable(
-        &self,
-        before: Version<'_>,
-        after: Version<'_>,
-        broker: Option<BrokerId>,
-    ) -> Option<&'static str> {
-        let is_compacted_only = after.stated(broker, CLEANUP_POLICY) == Some("compact");
-        let may_discard = |name: &&str| {
-            let is_harmless = match (*name, after.stated(broker, name)) {
-                (CLEANUP_POLICY, _) => is_compacted_only && self.topic.is_internal(),
-                (_, value) => is_compacted_only || value == Some("-1"),
-            };
-            let is_stated = |version: Version<'_>| version.stated(broker, name).is_some();
-            is_stated(before) != is_stated(after) && !is_harmless
+    fn check_losses(&self, old: Retention<'_>, new: Retention<'_>) -> Result<(), Rejection> {
+        // For a coordinator's topic, compaction is a repair.
+        let is_repair = |loss: &Loss| {
+            self.topic.is_internal() && loss.config() == CLEANUP_POLICY && new.cleans("compact")
         };
-        let names = [CLEANUP_POLICY, RETENTION_MS, RETENTION_BYTES];
-        let mut names = names.into_iter().filter(|_| before.image.serves_kafka());
-        names.find(may_discard)
+        match old.losses(new).find(|loss| !is_repair(loss)) {
+            None => Ok(()),
+            Some(loss @ Loss::Unknown(_)) => self.check_unprotected(&format!(
+                "{loss}; an admin can lift the protection for this one change"
+            )),
+            Some(loss) => self.check_unprotected(&loss.to_string()),
+        }
     }
 
     fn check_unprotected(&self, harm: &str) -> Result<(), Rejection> {
@@ -345,24 +311,22 @@ impl<'a> Version<'a> {
             .or_else(|| inherited(None))
     }
 
+    fn retention(self, broker: Option<BrokerId>) -> Retention<'a> {
+        // Only Kafka's brokers have values of their own.
+        let default = |name: &str| {
+            let default = self.image.topic_setting(self.topic, name);
+            default.filter(|_| !self.image.serves_kafka())
+        };
+        Retention::of(|name| self.stated(broker, name).or_else(|| default(name)))
+    }
+
     /// `broker` is `None` for every broker that has only the cluster's defaults.
     fn on(self, broker: Option<BrokerId>) -> Effective {
-        let value = |name: &str| {
-            let default = || self.image.topic_setting(self.topic, name);
-            self.stated(broker, name)
-                .or_else(default)
-                .unwrap_or_default()
-        };
-        let cleans = |action| value(CLEANUP_POLICY).split(',').any(|word| word == action);
-        // A negative limit is unlimited, and none applies to a topic that is only compacted.
-        let limit = |name| value(name).parse().ok().filter(|_| cleans("delete"));
-        let current_min_isr = value(MIN_INSYNC_REPLICAS).parse().unwrap_or(1);
+        let stated = self.stated(broker, MIN_INSYNC_REPLICAS);
+        let current = stated.and_then(|value| value.parse().ok());
         Effective {
-            min_isr: self.configured_min_isr.unwrap_or(current_min_isr),
-            retention_ms: limit(RETENTION_MS).unwrap_or(u64::MAX),
-            retention_bytes: limit(RETENTION_BYTES).unwrap_or(u64::MAX),
-            is_compacted: cleans("compact"),
-            is_tiered: value(REMOTE_STORAGE) == "true",
+            min_isr: self.configured_min_isr.or(current).unwrap_or(1),
+            retention_ms: self.retention(broker).ms(),
         }
     }
 }

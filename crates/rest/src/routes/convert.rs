@@ -8,7 +8,7 @@ use dmq_api::rest::membership::Membership;
 use dmq_api::rest::quorum::{SnapshotResponse, VoterBody};
 use dmq_api::rest::topics::{PartitionResponse, RecoveryState, TopicResponse, TopicSummary};
 use dmq_log::SnapshotInfo;
-use dmq_metadata::{
+use dmq_metadata::{TopicCreated, 
     Broker, BrokerFeatures, BrokerId, Image, LeaderRecovery, Listener, MemberId, Partition,
     StateHash, Topic, TopicConfigs,
 };
@@ -44,6 +44,15 @@ pub(super) fn configs(configs: &TopicConfigs) -> BTreeMap<String, String> {
         .iter()
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect()
+}
+
+pub(super) fn created_topic(topic: &TopicCreated) -> TopicSummary {
+    TopicSummary {
+        topic_name: topic.name.to_string(),
+        topic_id: topic.topic_id.0,
+        num_partitions: topic.partition_count,
+        replication_factor: topic.replication_factor,
+    }
 }
 
 pub(super) fn topic_summary(topic: &Topic) -> TopicSummary {

@@ -8,9 +8,10 @@ use dmq_api::rest::topics::TopicSummary;
 use dmq_metadata::{Command, Image, LogTime, PurgeTopic, Reply, Topic, UndeleteTopic};
 use utoipa_axum::routes;
 
+use super::convert;
 use super::submit::{submit, submit_or_dry_run};
 use super::summary::scan;
-use super::topics::{TopicPath, page_bounds, summary, topic_ref};
+use super::topics::{TopicPath, page_bounds, topic_ref};
 use crate::error::ApiError;
 use crate::extract::{NoBody, Path, Read, Write};
 use crate::http::respond;
@@ -81,7 +82,7 @@ async fn undelete(
 ) -> Result<Response, ApiError> {
     let topic = topic_ref(&path.topic)?;
     let show = |reply: &Reply| match reply {
-        Reply::TopicCreated(topic) => Some(summary(topic)),
+        Reply::TopicCreated(topic) => Some(convert::created_topic(topic)),
         _ => None,
     };
     let command = Command::UndeleteTopic(UndeleteTopic { topic });

@@ -323,19 +323,10 @@ async fn create_partitions(
         assigned: write.body.assignments.as_deref().map(assigned),
     });
     let show = |reply: &Reply| match reply {
-        Reply::PartitionsCreated(topic) => Some(summary(topic)),
+        Reply::PartitionsCreated(topic) => Some(convert::created_topic(topic)),
         _ => None,
     };
     submit_or_dry_run(&app, &write, command, show).await
-}
-
-pub(super) fn summary(topic: &TopicCreated) -> TopicSummary {
-    TopicSummary {
-        topic_name: topic.name.to_string(),
-        topic_id: topic.topic_id.0,
-        num_partitions: topic.partition_count,
-        replication_factor: topic.replication_factor,
-    }
 }
 
 /// Deletes a topic and its partitions, at once or with a delay.

@@ -1,8 +1,9 @@
 //! Conformance cases for the views. They apply only to SQL databases.
 
 use super::controller::{
-    MIN_ISR_EXPECTATIONS, VIEW_EXPECTATIONS, controller_history, deletion_history, min_isr_history,
+    MIN_ISR_EXPECTATIONS, VIEW_EXPECTATIONS, controller_history, min_isr_history,
 };
+use super::deletion::deletion_history;
 use super::history::History;
 use super::kafka::{KAFKA_VIEW_EXPECTATIONS, kafka_history};
 use super::{SqlBackend, bring_to};
