@@ -40,7 +40,12 @@ pub(crate) fn delay(image: &Image, topic: &Topic, delay_ms: u64) -> Vec<Change> 
 /// Its records have aged while nobody could read them, so its consumers get a grace period. That is
 /// no longer than the retention, so the topic at most doubles in size.
 pub(crate) fn undo(image: &Image, topic: &Topic, deletion: Deletion) -> Change {
-    let hidden_ms = image.log_time().0.saturating_sub(deletion.starts_at.0);
+    // After a restore or a rebuild, which set the longest delay, the log has missed some of the time.
+    let hidden_ms = if deletion.left_ms(deletion.starts_at) >= DELETION_DELAY_MAX_MS {
+        u64::MAX
+    } else {
+        image.log_time().0.saturating_sub(deletion.starts_at.0)
+    };
     let retention = image.topic_setting(topic, "retention.ms");
     let retention_ms = retention.and_then(|value| value.parse().ok());
     let grace_ms = hidden_ms.min(retention_ms.unwrap_or(u64::MAX));

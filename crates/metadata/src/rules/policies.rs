@@ -197,7 +197,10 @@ impl<'a> Matching<'a> {
             self.check_losses(before.retention(broker), after.retention(broker))?;
             let is_shorter = new.retention_ms < old.retention_ms;
             reject(self.too_short_retention(new).filter(|_| is_shorter))?;
-            reject(self.too_low_min_isr(new).filter(|_| new.min_isr < old.min_isr))?;
+            reject(
+                self.too_low_min_isr(new)
+                    .filter(|_| new.min_isr < old.min_isr),
+            )?;
         }
         Ok(())
     }

@@ -37,7 +37,8 @@ impl<'a> Retention<'a> {
             cleanup_policy: stated(CLEANUP_POLICY),
             ms: stated(RETENTION_MS),
             bytes: stated(RETENTION_BYTES),
-            is_tiered: stated(REMOTE_STORAGE).is_some_and(|it| it.trim().eq_ignore_ascii_case("true")),
+            is_tiered: stated(REMOTE_STORAGE)
+                .is_some_and(|it| it.trim().eq_ignore_ascii_case("true")),
         }
     }
 
@@ -59,9 +60,13 @@ impl<'a> Retention<'a> {
                 Loss::Unknown(CLEANUP_POLICY),
             ),
             (is_unknown(self.ms, new.ms), Loss::Unknown(RETENTION_MS)),
-            (is_unknown(self.bytes, new.bytes), Loss::Unknown(RETENTION_BYTES)),
+            (
+                is_unknown(self.bytes, new.bytes),
+                Loss::Unknown(RETENTION_BYTES),
+            ),
         ];
-        all.into_iter().filter_map(|(occurs, loss)| occurs.then_some(loss))
+        all.into_iter()
+            .filter_map(|(occurs, loss)| occurs.then_some(loss))
     }
 
     /// Returns how long records stay, by Kafka's defaults. Unlimited is `u64::MAX`.
@@ -101,7 +106,9 @@ impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::EndsCompaction => f.write_str("losing compaction"),
-            Self::StartsCompaction => f.write_str("compaction, which deletes a key's older records"),
+            Self::StartsCompaction => {
+                f.write_str("compaction, which deletes a key's older records")
+            }
             Self::Shorter(_) => f.write_str("a shorter retention"),
             Self::EndsTiering => f.write_str("losing its remote logs"),
             Self::Unknown(name) => write!(

@@ -215,6 +215,16 @@ fn restore_does_not_purge_a_topic_that_was_undeleted_since_the_backup() {
 }
 
 #[test]
+fn undelete_after_a_restore_gets_the_longest_grace_period() {
+    let mut cluster = with_orders();
+    cluster.expect(delete_later("orders", DAY));
+    start_new_history_at(&mut cluster.image, LogIndex(1 << 32)).unwrap();
+    cluster.expect(undelete("orders"));
+    expire_at(&mut cluster, HOUR - 1);
+    assert_eq!(sent(&cluster, "retention.ms").unwrap(), "-1");
+}
+
+#[test]
 fn event_of_a_deletion_has_the_topics_definition_from_level_11() {
     for level in [FeatureLevel::MIN, FeatureLevel::MAX] {
         let mut cluster = serving_at(level, 2);
