@@ -26,7 +26,7 @@ pub(super) fn list(items: &Value) -> (u16, Value) {
 pub(super) fn identity() -> Value {
     json!({
         "apiVersion": "v1", "kind": "ConfigMap",
-        "metadata": {"name": "meta-identity-1", "creationTimestamp": "2026-01-01T00:00:00Z"},
+        "metadata": {"name": "meta-identity-1", "uid": "map", "creationTimestamp": "2026-01-01T00:00:00Z"},
         "data": {"clusterId": "dmq", "incarnation": "1", "clusterUid": "u"},
     })
 }

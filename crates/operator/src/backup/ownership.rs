@@ -19,14 +19,14 @@ use crate::observed::{CreateOnce, Identity};
 /// How and when a quorum's data came into being.
 #[derive(Debug)]
 pub struct Origin {
-    /// Identifies the quorum in the records of its backups. It includes the namespace, because a
-    /// copy of a namespace has the same ConfigMap and refers to the same files.
+    /// Identifies the quorum in the records of its backups. It is the ConfigMap's UID, because a copy
+    /// of the namespace, even in another Kubernetes cluster, has all else and refers to the same files.
     pub(super) id: String,
+    /// What the records of 0.6.0 have instead.
+    former_id: String,
     identity: Identity,
     /// When the ConfigMap was created.
     since: Timestamp,
-    /// Whether the resource was recreated, in which case the ConfigMap may have been too.
-    is_recreated: bool,
 }
 
 impl Origin {
@@ -53,9 +53,9 @@ impl Origin {
             return None;
         }
         Some(Self {
-            id: format!("{}/{}", cluster.in_namespace(), identity.cluster_uid),
+            id: config_map.uid()?,
+            former_id: format!("{}/{}", cluster.in_namespace(), identity.cluster_uid),
             since: config_map.creation_timestamp()?.0,
-            is_recreated: identity.cluster_uid != cluster.object_uid(),
             identity,
         })
     }
@@ -67,8 +67,8 @@ impl Origin {
         };
         let is_later = finished_at(backup).is_some_and(|at| at >= self.since);
         if let Some(id) = Record::of(backup).and_then(|record| record.quorum) {
-            // A quorum that was wiped under a surviving resource starts again with the same ID.
-            return id == self.id && (is_later || self.is_recreated);
+            // A copy has the same former ID, and so has a quorum that was wiped under its resource.
+            return id == self.id || (id == self.former_id && is_later);
         }
         // Earlier releases did not record the quorum. A failed backup has no cluster ID.
         let cluster_id = status.cluster_id.as_ref();

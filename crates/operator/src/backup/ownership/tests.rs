@@ -32,9 +32,33 @@ fn backup(quorum: Option<&str>, cluster_id: &str, at: &str) -> DmqMetadataBackup
 #[test]
 fn quorum_owns_only_the_backups_of_its_own_data() {
     for (case, namespace, uid, quorum, at, is_own) in [
-        ("own", "n", "u", "n/u", AFTER, true),
-        ("retained volumes", "n", "new", "n/u", AFTER, true),
-        ("restored by Velero", "n", "new", "n/u", BEFORE, true),
+        ("own", "n", "u", "map", AFTER, true),
+        ("retained volumes", "n", "new", "map", AFTER, true),
+        (
+            "copied again to another cluster",
+            "n",
+            "new",
+            "other",
+            AFTER,
+            false,
+        ),
+        ("own, from 0.6.0", "n", "u", "n/u", AFTER, true),
+        (
+            "retained volumes, from 0.6.0",
+            "n",
+            "new",
+            "n/u",
+            AFTER,
+            true,
+        ),
+        (
+            "copied to another cluster",
+            "n",
+            "new",
+            "n/u",
+            BEFORE,
+            false,
+        ),
         ("copied namespace", "copy", "new", "n/u", BEFORE, false),
         ("same cluster ID", "n", "u", "n/lost", AFTER, false),
         ("recreated twice", "n", "new", "n/lost", BEFORE, false),

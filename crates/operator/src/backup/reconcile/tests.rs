@@ -252,7 +252,7 @@ async fn completed_backup_does_not_run_again_when_recreated() {
     let status = &sent.last().unwrap().body["status"];
     assert_eq!(status["location"], "claim://mine/now-0000000a.backup");
     assert_eq!(record(&sent)["destination"]["claim"]["name"], "mine");
-    assert_eq!(record(&sent)["quorum"], "n/u");
+    assert_eq!(record(&sent)["quorum"], "map");
     check_recreated(&sent, status).await;
 }
 
@@ -283,7 +283,7 @@ async fn backup_finished_by_an_earlier_release_gets_a_record() {
 
 #[tokio::test]
 async fn late_record_never_adopts_the_backup_of_an_earlier_quorum() {
-    for (year, quorum) in [(2025, Value::Null), (2026, json!("n/u"))] {
+    for (year, quorum) in [(2025, Value::Null), (2026, json!("map"))] {
         let mut backup = on_demand();
         let at = format!("{year}-06-01T00:00:00Z");
         backup["status"] = json!({"phase": "Completed", "clusterId": "dmq", "completedAt": at});
