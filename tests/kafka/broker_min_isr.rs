@@ -99,7 +99,11 @@ async fn start(cluster: &mut Cluster, ids: &[usize]) -> anyhow::Result<()> {
     cluster.run(&["connect", &addresses]).await.map(drop)
 }
 
-async fn until_finding(cluster: &mut Cluster, text: &str, is_there: bool) -> anyhow::Result<()> {
+pub(crate) async fn until_finding(
+    cluster: &mut Cluster,
+    text: &str,
+    is_there: bool,
+) -> anyhow::Result<()> {
     let holds = async |cluster: &mut Cluster| {
         let health = get(cluster, "/broker-health").await?.to_string();
         Ok(health.contains(text) == is_there)

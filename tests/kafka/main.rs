@@ -45,4 +45,5 @@ mod snapshots;
 mod soak;
 mod throttles;
 mod undelete;
+mod unsupported;
 mod users;

@@ -21,6 +21,7 @@ pub mod jobs;
 pub mod removals;
 pub mod stalls;
 pub mod transfers;
+pub mod unsupported;
 
 use std::time::Duration;
 

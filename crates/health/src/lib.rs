@@ -18,7 +18,7 @@ mod unfinished;
 mod versions;
 mod wording;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind};
 use dmq_api::rest::cluster_health::ClusterHealth;
@@ -53,6 +53,8 @@ pub struct HealthObservations<'a> {
     pub certificates: Certificates,
     /// The brokers that get no metadata until they restart.
     pub stale_brokers: BTreeSet<BrokerId>,
+    /// Why brokers whose Kafka is too old cannot register.
+    pub unsupported_brokers: BTreeMap<BrokerId, String>,
     /// `None` if this node has no secret key for delegation tokens.
     pub token_keys: Option<tokens::BrokerKeys>,
     /// The brokers that do not let the controller read their `min.insync.replicas`.
@@ -73,6 +75,9 @@ pub fn assess_brokers(seen: &HealthObservations<'_>) -> BrokerHealth {
     let image = seen.image;
     let mut health = count(image, seen.counts).with_problems();
     stale_brokers::assess(&mut health, &seen.stale_brokers);
+    health
+        .warnings
+        .extend(versions::rejections(image, &seen.unsupported_brokers));
     lowerings::report(image, &mut health);
     broker_min_isr::assess(&mut health, image, &seen.configs_denied);
     certificates::assess(&mut health, image, &seen.certificates, seen.now);

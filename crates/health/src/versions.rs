@@ -1,12 +1,29 @@
-//! Notes brokers whose Kafka is newer than any that this release has met.
+//! Reports brokers whose Kafka is too old for the cluster, or newer than any that this release has met.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dmq_api::rest::broker_health::{BrokerProblem, FindingKind};
 use dmq_metadata::kafka::{FEATURES, METADATA_VERSION};
 use dmq_metadata::{BrokerId, Image};
 
 use crate::wording::{Wording, named};
+
+/// Leaves out a broker that is online, because the rejection then concerns another process.
+pub(crate) fn rejections(
+    image: &Image,
+    reasons: &BTreeMap<BrokerId, String>,
+) -> impl Iterator<Item = BrokerProblem> {
+    let absent = reasons
+        .iter()
+        .filter(|(id, _)| image.broker(**id).is_none_or(|it| it.fenced));
+    absent.map(|(id, reason)| {
+        let summary = format!("the Kafka of broker {id} is too old to register: {reason}");
+        let finding = FindingKind::KafkaVersion.finding(summary, "kafka status");
+        finding
+            .with_advice("return it to a Kafka that supports that level")
+            .about("broker", id)
+    })
+}
 
 pub(crate) fn note(image: &Image) -> Option<BrokerProblem> {
     let ours = FEATURES.iter().find(|it| it.name == METADATA_VERSION)?.max;

@@ -15,7 +15,7 @@ mod saved_records;
 mod server;
 mod service;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Instant;
 
@@ -180,6 +180,11 @@ impl Kafka {
     pub(crate) fn stale_brokers(&self) -> BTreeSet<BrokerId> {
         let view = self.view();
         self.positions().stale_brokers(&view.image)
+    }
+
+    /// Returns why brokers whose Kafka is too old cannot register.
+    pub(crate) fn unsupported_brokers(&self) -> BTreeMap<BrokerId, String> {
+        self.activity.unsupported().reasons(uptime())
     }
 
     /// Returns what the TLS handshakes show about the brokers' certificates.

@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dmq_api::rest::broker_health::{
-    BrokerHealth, BrokerPostRestart, BrokerPreRestart, FindingKind,
+    BrokerHealth, BrokerPostRestart, BrokerPreRestart, BrokerProblem, FindingKind,
 };
 use dmq_api::rest::plans::BrokerLoad;
 use dmq_crd::DmqMetadataCluster;
@@ -145,16 +145,18 @@ impl ObservedBrokers {
         ))
     }
 
-    /// Returns why the controller fails the TLS handshakes that come from this pod.
-    fn tls_rejection(&self, pod: &Pod) -> Option<&str> {
+    /// Returns why the controller fails this pod's TLS handshakes, or rejects its Kafka's version.
+    fn rejection(&self, pod: &Pod) -> Option<&BrokerProblem> {
         let health = &self.controller.as_ref()?.health;
         let addresses = pod.status.as_ref()?.pod_ips.iter().flatten();
-        let subjects: Vec<String> = addresses.map(|it| format!("client/{}", it.ip)).collect();
-        let finding = health.warnings.iter().chain(&health.problems).find(|it| {
-            it.kind == FindingKind::TlsRejected
-                && (it.subject.as_ref()).is_some_and(|subject| subjects.contains(subject))
-        });
-        Some(&finding?.summary)
+        let clients = addresses.map(|it| (FindingKind::TlsRejected, format!("client/{}", it.ip)));
+        let broker =
+            pod::broker_id(pod).map(|id| (FindingKind::KafkaVersion, format!("broker/{id}")));
+        let wanted: Vec<_> = clients.chain(broker).collect();
+        health.warnings.iter().chain(&health.problems).find(|it| {
+            let mut wanted = wanted.iter();
+            wanted.any(|(kind, subject)| it.kind == *kind && it.subject.as_ref() == Some(subject))
+        })
     }
 
     /// Whether the quorum needs its finalizer. A broker cannot shut down without a controller.

@@ -20,7 +20,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -103,6 +103,8 @@ pub struct KafkaListener {
     pub certificates: Arc<dyn Fn() -> Certificates + Send + Sync>,
     /// Returns the brokers that get no metadata until they restart.
     pub stale_brokers: Arc<dyn Fn() -> BTreeSet<BrokerId> + Send + Sync>,
+    /// Returns why brokers whose Kafka is too old cannot register.
+    pub unsupported_brokers: Arc<dyn Fn() -> BTreeMap<BrokerId, String> + Send + Sync>,
 }
 
 /// A member's REST server. One instance can serve any number of listeners.

@@ -7,6 +7,7 @@ use dmq_kafka::{
     Call, Encoded, Failure, FrameError, Outcome, Requires, Respond, Responder, ResponseError,
 };
 use dmq_metadata::{Command, Principal};
+use dmq_runtime::brokers::uptime;
 use dmq_runtime::controller::longest_log::prepare_elections;
 use dmq_runtime::handle::CommandRequest;
 
@@ -103,7 +104,7 @@ impl Service {
     /// Fails if the command was not decided.
     async fn propose(&self, mut command: Command, sender: &Principal) -> Result<Outcome, Failure> {
         let registering = match &command {
-            Command::RegisterBroker(register) => Some(register.broker_id.0),
+            Command::RegisterBroker(register) => Some(register.broker_id),
             _ => None,
         };
         let outcome = match command.check() {
@@ -116,8 +117,14 @@ impl Service {
             Err(rejection) => Err(rejection),
         };
         // The response has no message, so the reason would otherwise be lost.
-        if let (Some(broker), Err(error)) = (registering, &outcome) {
-            tracing::warn!(broker, %error, "rejected the registration of a Kafka broker");
+        if let Some(broker) = registering {
+            self.kafka
+                .activity
+                .unsupported()
+                .record(broker, &outcome, uptime());
+            if let Err(error) = &outcome {
+                tracing::warn!(broker = broker.0, %error, "rejected the registration of a Kafka broker");
+            }
         }
         Ok(outcome.map_err(Failure::from))
     }

@@ -148,11 +148,13 @@ fn describe_listener(kafka: &Arc<Kafka>) -> dmq_rest::KafkaListener {
     let for_progress = Arc::clone(kafka);
     let for_certificates = Arc::clone(kafka);
     let for_stale_brokers = Arc::clone(kafka);
+    let for_unsupported = Arc::clone(kafka);
     dmq_rest::KafkaListener {
         policy: kafka.policy().clone(),
         broker_progress: Arc::new(move || for_progress.broker_progress()),
         certificates: Arc::new(move || for_certificates.certificates()),
         stale_brokers: Arc::new(move || for_stale_brokers.stale_brokers()),
+        unsupported_brokers: Arc::new(move || for_unsupported.unsupported_brokers()),
     }
 }
 

@@ -215,8 +215,8 @@ fn cause(observed: &ObservedBrokers, pod: &Pod) -> Cause {
         return Cause::Restart("the pod is stopping");
     } else if is_unscheduled {
         "the pod cannot be scheduled".to_owned()
-    } else if let Some(rejection) = observed.tls_rejection(pod) {
-        rejection.to_owned()
+    } else if let Some(rejection) = observed.rejection(pod) {
+        rejection.summary.clone()
     } else if pod::is_true(pod, "ContainersReady") {
         "it is running, but sends no heartbeats".to_owned()
     } else if let Some(failure) = failure::describe(pod) {

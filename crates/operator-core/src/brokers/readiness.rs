@@ -3,6 +3,7 @@
 //! Those tools give up, and may roll back, as soon as a resource has failed. So a failure is
 //! reported only if the operator has no pod to replace, and a repair has had time to take effect.
 
+use dmq_api::rest::broker_health::FindingKind;
 use dmq_crd::condition::{BROKER_PODS_HEALTHY, BROKERS_FAILED_REASON, BROKERS_READY};
 use dmq_crd::names::annotation;
 use dmq_crd::{DmqMetadataCluster, Reason};
@@ -62,9 +63,11 @@ fn failure(
         let is_outage = (observed.controller.as_ref())
             .is_some_and(|it| it.health.offline_partitions > 0)
             && observed.pods.iter().all(|it| pod::started_at(it).is_some());
+        // A rejected version may be that of an earlier pod, which a rollback has replaced.
+        let fails_tls =
+            |pod| (observed.rejection(pod)).is_some_and(|it| it.kind == FindingKind::TlsRejected);
         let is_certain = is_outage
-            || (observed.pods.iter())
-                .any(|it| pod::is_crash_looping(it) || observed.tls_rejection(it).is_some());
+            || (observed.pods.iter()).any(|it| pod::is_crash_looping(it) || fails_tls(it));
         let timeout = if is_certain {
             REPAIR_TIMEOUT
         } else {

@@ -83,6 +83,7 @@ pub(super) fn assess(
         connection: connection(&app.brokers, image, untested),
         certificates: certificates.unwrap_or_default(),
         stale_brokers: listener.map_or_default(|listener| (listener.stale_brokers)()),
+        unsupported_brokers: listener.map_or_default(|listener| (listener.unsupported_brokers)()),
         token_keys: (app.health.has_token_key()).then_some(token_keys),
         configs_denied: if status.is_leader() {
             configs_denied

@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use dmq_controller::crashes::{ConnectionId, CrashDetector};
 use dmq_controller::handshakes::{Handshakes, Validity};
 use dmq_controller::holds::Positions;
+use dmq_controller::unsupported::UnsupportedBrokers;
 use dmq_metadata::BrokerId;
 
 use crate::brokers::uptime;
@@ -15,6 +16,7 @@ pub struct Activity {
     positions: Mutex<Positions>,
     crashes: Mutex<CrashDetector>,
     handshakes: Mutex<Handshakes>,
+    unsupported: Mutex<UnsupportedBrokers>,
     next_connection: AtomicU64,
 }
 
@@ -41,6 +43,12 @@ impl Activity {
 
     pub fn handshakes(&self) -> MutexGuard<'_, Handshakes> {
         self.handshakes
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn unsupported(&self) -> MutexGuard<'_, UnsupportedBrokers> {
+        self.unsupported
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }

@@ -297,4 +297,8 @@ fn rejected_certificate_is_named_as_the_cause() {
         notes[1].contains("is fenced: its certificate has expired."),
         "{notes:?}"
     );
+    let finding = FindingKind::KafkaVersion.finding("its Kafka is too old", "");
+    observed.view().health.warnings = vec![finding.about("broker", 0)];
+    let notes = observed.report(&[]);
+    assert!(notes[0].contains("its Kafka is too old"), "{notes:?}");
 }
