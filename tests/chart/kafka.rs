@@ -230,6 +230,27 @@ fn properties_that_would_stop_writes_or_brokers_are_rejected() {
 
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
+fn topic_config_is_rejected_and_an_authorizer_admits_the_brokers() {
+    for name in ["retention.ms", "cleanup.policy", "max.message.bytes"] {
+        let error = rendered(&json!({"properties": {name: "1"}})).unwrap_err();
+        let proper = ConfigSpec::of_topic(name).unwrap().broker_name;
+        assert!(
+            error.contains(&format!("all topics is {proper}")),
+            "{error}"
+        );
+    }
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let values = json!({"insecure": true, "properties": {"authorizer.class.name": authorizer}});
+    assert!(
+        rendered(&values)
+            .unwrap()
+            .contains("super.users=User:broker\n")
+    );
+    rendered(&json!({"properties": {"retention.ms": null}})).unwrap();
+}
+
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
 fn unchecked_minimum_isr_reaches_the_quorum_and_the_brokers() {
     let mut values = json!({
         "replicas": 5, "properties": {"default.replication.factor": 5, "min.insync.replicas": 3},

@@ -35,6 +35,33 @@ rejected:
   controller.performance.sample.period.ms: *none
   unclean.leader.election.interval.ms: *none
 
+# Brokers ignore these topic configs. Each has the broker property that sets its default.
+topicConfigs:
+  cleanup.policy: log.cleanup.policy
+  delete.retention.ms: log.cleaner.delete.retention.ms
+  file.delete.delay.ms: log.segment.delete.delay.ms
+  flush.messages: log.flush.interval.messages
+  flush.ms: log.flush.interval.ms
+  index.interval.bytes: log.index.interval.bytes
+  local.retention.bytes: log.local.retention.bytes
+  local.retention.ms: log.local.retention.ms
+  max.compaction.lag.ms: log.cleaner.max.compaction.lag.ms
+  max.message.bytes: message.max.bytes
+  message.timestamp.after.max.ms: log.message.timestamp.after.max.ms
+  message.timestamp.before.max.ms: log.message.timestamp.before.max.ms
+  message.timestamp.type: log.message.timestamp.type
+  min.cleanable.dirty.ratio: log.cleaner.min.cleanable.ratio
+  min.compaction.lag.ms: log.cleaner.min.compaction.lag.ms
+  preallocate: log.preallocate
+  remote.copy.lag.bytes: log.remote.copy.lag.bytes
+  remote.copy.lag.ms: log.remote.copy.lag.ms
+  retention.bytes: log.retention.bytes
+  retention.ms: log.retention.ms
+  segment.bytes: log.segment.bytes
+  segment.index.bytes: log.index.size.max.bytes
+  segment.jitter.ms: log.roll.jitter.ms
+  segment.ms: log.roll.ms
+
 # These also become keys of quorum.config, unless that has them.
 nodeSettings:
   broker.session.timeout.ms: broker.session-timeout-ms

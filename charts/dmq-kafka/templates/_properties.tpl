@@ -45,6 +45,9 @@ listener.name.internal.ssl.truststore.location=/etc/kafka/replication-tls/ca.crt
 {{- if $security.users }}
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:broker;User:admin{{ if $security.anonymous }};User:ANONYMOUS{{ end }}
+{{- else if get .Values.properties "authorizer.class.name" }}
+# The authorizer would otherwise deny replication.
+super.users=User:broker
 {{- end }}
 # A subdirectory, because Kafka rejects the lost+found directory at the root of a volume.
 log.dirs=/var/lib/kafka/data/log

@@ -51,10 +51,13 @@ charts accepted most of them, so `uncheckedProperties` overrides each check. It 
 {{- end }}
 {{- end }}
 
-{{- $rejected := (.Files.Get "data/properties.yaml" | fromYaml).rejected }}
+{{- $data := .Files.Get "data/properties.yaml" | fromYaml }}
+{{- $rejected := $data.rejected }}
 {{- range $key, $value := .Values.properties }}
 {{- $isStandard := eq (toString $value) "org.apache.kafka.metadata.authorizer.StandardAuthorizer" }}
-{{- if and $value (not $isStandard) (hasKey $rejected $key) }}
+{{- if and (hasKey $properties $key) (hasKey $data.topicConfigs $key) }}
+{{- $_ := set $problems $key (printf "is a topic config, which brokers ignore; its default for all topics is %s" (get $data.topicConfigs $key)) }}
+{{- else if and $value (not $isStandard) (hasKey $rejected $key) }}
 {{- $_ := set $problems $key (printf "would have no effect on the controller; %s" (get $rejected $key)) }}
 {{- end }}
 {{- end }}
