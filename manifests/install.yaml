@@ -3419,6 +3419,17 @@ spec:
                 description: Topic configs by Kafka's names, at most 128. A value is a string, a number or a boolean.
                 maxProperties: 128
                 type: object
+              confirmAdoption:
+                description: The ID of an existing topic that this resource may adopt, even though the spec could discard its records, adds partitions or removes replicas. The status names the ID if it is needed.
+                maxLength: 36
+                minLength: 1
+                type: string
+              deletionDelayMs:
+                description: "With `deletionPolicy: Delete`, for how many milliseconds the topic keeps its records, and returns with its resource. Defaults to 86400000 (one day), and is at most 7 days."
+                format: int64
+                maximum: 604800000
+                minimum: 0
+                type: integer
               deletionPolicy:
                 description: Whether data is retained or deleted.
                 enum:
@@ -3600,7 +3611,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them, but keeps the ACLs that deny.
+        description: A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them, except the ACLs that deny, unless spec.deletionPolicy is Retain.
         properties:
           metadata:
             properties:
@@ -3741,6 +3752,12 @@ spec:
                 description: Name of the `DmqMetadataCluster`, in the same namespace. Immutable.
                 maxLength: 40
                 minLength: 1
+                type: string
+              deletionPolicy:
+                description: Whether data is retained or deleted.
+                enum:
+                - Retain
+                - Delete
                 type: string
               quotas:
                 description: Limits that each broker enforces on the user. Any that is omitted is removed.

@@ -40,7 +40,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them, but keeps the ACLs that deny.
+        description: A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them, except the ACLs that deny, unless spec.deletionPolicy is Retain.
         properties:
           metadata:
             properties:
@@ -181,6 +181,12 @@ spec:
                 description: Name of the `DmqMetadataCluster`, in the same namespace. Immutable.
                 maxLength: 40
                 minLength: 1
+                type: string
+              deletionPolicy:
+                description: Whether data is retained or deleted.
+                enum:
+                - Retain
+                - Delete
                 type: string
               quotas:
                 description: Limits that each broker enforces on the user. Any that is omitted is removed.

@@ -177,3 +177,11 @@ groups:
             {{- range printf "max(dmq_broker_certificate_deadline_timestamp_seconds{namespace=%q,name=%q})" $labels.namespace $labels.name | query }}
             The deadline is {{ .Value | humanizeTimestamp }}.{{ end }}
           runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokercertificate
+      - alert: DmqResourcesStalled
+        expr: |
+          max by (namespace, name, kind) (dmq_stalled_resources{name=~".*"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Stalled {{ $labels.kind }} resources: {{ $value }}. Their specs are not in effect."
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqresourcesstalled

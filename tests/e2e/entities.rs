@@ -1,6 +1,7 @@
 //! Tests what happens to `DmqTopic` resources around their quorum, whose brokers store nothing.
 //! `kafka::entities` has real brokers.
 
+mod accidents;
 mod policies;
 mod resource;
 

@@ -263,6 +263,17 @@ tests:
       - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
         eval_time: 16m
         exp_samples: [{labels: '{alertname="DmqBrokerEvictionsBlocked",name="meta"}', value: 1}]
+  - name: resource that stays stalled fires, one that is corrected does not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x20'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x20'}
+      - {series: 'dmq_stalled_resources{name="meta",kind="DmqTopic"}', values: '2x20'}
+      - {series: 'dmq_stalled_resources{name="meta",kind="DmqUser"}', values: '1x5 0x15'}
+    promql_expr_test:
+      - expr: count by (alertname, kind) (ALERTS{alertstate="firing"})
+        eval_time: 16m
+        exp_samples: [{labels: '{alertname="DmqResourcesStalled",kind="DmqTopic"}', value: 1}]
   - name: certificate problem fires after an hour, a renewal does not
     interval: 1m
     input_series:

@@ -124,7 +124,7 @@ fn alert_metrics() -> BTreeSet<String> {
         .filter(|word| {
             word.starts_with("dmq_") && !word.starts_with("dmq_backup_") && *word != "dmq_alarm"
         })
-        .filter(|word| *word != "dmq_broker_pods_condition")
+        .filter(|word| !["dmq_broker_pods_condition", "dmq_stalled_resources"].contains(word))
         .filter(|word| *word != "dmq_kafka_broker_awaited_partitions")
         .filter(|word| !word.starts_with("dmq_kafka_log_directory_"))
         .filter(|word| !word.starts_with("dmq_kafka_broker_certificate_"))

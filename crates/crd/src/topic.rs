@@ -97,6 +97,16 @@ pub struct DmqTopicSpec {
     /// `Retain`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<crate::Retention>,
+    /// With `deletionPolicy: Delete`, for how many milliseconds the topic keeps its records, and
+    /// returns with its resource. Defaults to 86400000 (one day), and is at most 7 days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 604_800_000))]
+    pub deletion_delay_ms: Option<i64>,
+    /// The ID of an existing topic that this resource may adopt, even though the spec could discard
+    /// its records, adds partitions or removes replicas. The status names the ID if it is needed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 36))]
+    pub confirm_adoption: Option<String>,
 }
 
 /// A CRD has no type for "string, number or boolean", so the operator checks the values.
@@ -170,6 +180,14 @@ impl AsMut<Readiness> for DmqTopicStatus {
 }
 
 impl DmqTopic {
+    /// Returns for how long the topic can be undeleted once this resource has deleted it.
+    pub fn deletion_delay_ms(&self) -> u64 {
+        const DAY_MS: u64 = 86_400_000;
+        self.spec
+            .deletion_delay_ms
+            .map_or(DAY_MS, i64::unsigned_abs)
+    }
+
     /// Returns the name of the topic in Kafka.
     pub fn topic_name(&self) -> &str {
         let name = self.spec.topic_name.as_deref();

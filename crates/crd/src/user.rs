@@ -22,7 +22,7 @@ use crate::rule::{Violation, immutable_optional, rule};
     plural = "dmqusers",
     singular = "dmquser",
     shortname = "dmqu",
-    doc = "A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them, but keeps the ACLs that deny.",
+    doc = "A Kafka user with its password, ACLs and quotas. Deleting this resource revokes them, except the ACLs that deny, unless spec.deletionPolicy is Retain.",
     namespaced,
     status = "DmqUserStatus",
     derive = "PartialEq",
@@ -81,6 +81,9 @@ pub struct DmqUserSpec {
     /// Limits that each broker enforces on the user. Any that is omitted is removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quotas: Option<Quotas>,
+    /// Whether deleting this resource revokes the user and deletes its Secret. Defaults to `Delete`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletion_policy: Option<crate::Retention>,
 }
 
 fn rules(schema: &mut Schema) {

@@ -15,14 +15,18 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use dmq_api::rest::kafka::KafkaResponse;
+use dmq_crd::condition::STALLED;
 use dmq_crd::names::CLEAN_UP_FINALIZER;
 use dmq_crd::{DmqMetadataCluster, DmqTopicStatus, DmqUserStatus, Readiness};
+use jiff::{SignedDuration, Timestamp};
 use kube::{Resource, ResourceExt as _};
 
 pub use self::verdict::{Progress, Verdict, reason};
 
 /// Leaves room for an account's name in a principal of 255 bytes.
 const ORIGIN_MAX: usize = 180;
+/// How long a tool that renames a resource may take to delete the old one.
+const HANDOVER_TIMEOUT: SignedDuration = SignedDuration::from_mins(1);
 
 /// The status of a `DmqTopic` or a `DmqUser`.
 pub trait EntityStatus: Clone + Default + PartialEq + AsMut<Readiness> {
@@ -46,7 +50,7 @@ pub trait Entity: Resource<DynamicType = ()> + Sized {
     /// Returns the name of the topic or user in Kafka.
     fn target(&self) -> &str;
     fn status(&self) -> Option<&Self::Status>;
-    fn observed_generation(&self) -> Option<i64>;
+    fn readiness(&self) -> Option<&Readiness>;
     /// Whether the status shows that the resource has created or adopted its target.
     fn is_managing(&self) -> bool;
     /// Whether deleting the resource must change the quorum.
@@ -59,7 +63,12 @@ pub trait Entity: Resource<DynamicType = ()> + Sized {
 
     /// Whether the status reflects the current spec. A deletion also starts a new generation.
     fn is_observed(&self) -> bool {
-        self.observed_generation() == self.meta().generation
+        self.readiness().and_then(|it| it.observed_generation) == self.meta().generation
+    }
+
+    fn is_stalled(&self) -> bool {
+        let mut conditions = self.readiness().into_iter().flat_map(|it| &it.conditions);
+        conditions.any(|it| it.type_ == STALLED && it.status == "True")
     }
 
     fn is_deleted(&self) -> bool {
@@ -141,4 +150,18 @@ pub fn claims<K: Entity>(resources: &[Arc<K>]) -> Vec<Claim> {
         _ => Claim::Sole,
     };
     resources.iter().map(claim).collect()
+}
+
+/// Returns the verdict on a resource whose target `rival` manages. Helm and Flux give up on a stalled
+/// resource, so it is no conflict while it may be a rename.
+pub fn rivalry<K: Entity>(resource: &K, rival: &K, now: Timestamp) -> Verdict {
+    let (kind, name, target) = (K::kind(&()), rival.name_any(), resource.target());
+    let message = format!("{kind} {name} already manages {target}");
+    let created = resource.creation_timestamp();
+    let is_new = created.is_some_and(|at| now.duration_since(at.0) < HANDOVER_TIMEOUT);
+    if is_new || (rival.is_deleted() && !rival.is_stalled()) {
+        let message = format!("{message}. This resource takes over once that one is gone");
+        return Verdict::reconciling(reason::HANDOVER, message);
+    }
+    Verdict::stalled(reason::CONFLICT, message)
 }

@@ -92,7 +92,17 @@ async fn schedule<K: Reconcile>(context: Arc<Context>, quorums: Store<Guarded>, 
             idle.extend(running.remove(&id).map(|key| (key, next)));
         }
         let mut groups = by_quorum(&store);
-        idle.retain(|key, _| groups.contains_key(key));
+        let (metrics, kind) = (&context.metrics.entities, K::kind(&()));
+        for (key, _) in idle.extract_if(|key, _| !groups.contains_key(key)) {
+            metrics.forget(&key, &kind);
+        }
+        for (key, resources) in &groups {
+            metrics.show(
+                key,
+                &kind,
+                resources.iter().filter(|it| it.is_stalled()).count(),
+            );
+        }
         for key in running.values() {
             groups.remove(key);
         }

@@ -27,6 +27,7 @@ pub mod context;
 mod convert;
 mod entities;
 pub mod error;
+mod events;
 #[cfg(test)]
 mod fixture;
 pub mod key;

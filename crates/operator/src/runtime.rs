@@ -11,7 +11,6 @@ mod client;
 mod cluster_configs;
 mod controller;
 mod crd;
-mod events;
 pub mod health;
 mod lease;
 mod logging;

@@ -67,7 +67,7 @@ impl<'a> Entity<'a> {
         let expected = match reason {
             "InSync" => "Current",
             "Rejected" | "NotAllowed" | "NoAuthorizer" | "Conflict" | "JobStopped"
-            | "TopicLost" => "Failed",
+            | "TopicLost" | "Unconfirmed" => "Failed",
             _ => "InProgress",
         };
         let found = kstatus(&object)?;

@@ -15,13 +15,14 @@ const SECRET: &str = "shop-kafka-user";
 
 type Step = fn(&mut Release, &str) -> anyhow::Result<()>;
 
-const STEPS: [(&str, Step); 10] = [
+const STEPS: [(&str, Step); 11] = [
     ("connecting with the Secret", connect),
     ("rejecting what cannot be done", reject),
     ("raising the replication factor", raise_replicas),
     ("stopping a job", stop_job),
     ("undoing manual changes", undo_drift),
     ("changing the password and the ACLs", change_user),
+    ("pruning and restoring the resources", prune_and_restore),
     ("protecting the administrators", protect_admins),
     ("exporting", export),
     ("deleting the resources", delete),
@@ -202,7 +203,7 @@ fn raise_replicas(kafka: &mut Release, ns: &str) -> anyhow::Result<()> {
     kafka.plugin("configs set topic load retention.ms=-1")?;
     // The brokers share the host's disk, which may be nearly full.
     load.apply(&json!({"cluster": "kafka-meta", "replicas": 2, "maxDiskPercent": 100}))?;
-    load.wait("NotAllowed", "already exists with up to 3 replicas")?;
+    load.wait("Unconfirmed", "fewer replicas than its 3")?;
     for (replicas, minimum) in [(3, 2), (1, 1), (3, 2)] {
         load.patch(&json!({"replicas": replicas, "config": {"min.insync.replicas": minimum}}))?;
         let status = load.wait("InSync", "")?;
@@ -309,6 +310,35 @@ fn change_user(kafka: &mut Release, ns: &str) -> anyhow::Result<()> {
     shop.patch(&json!({"authorization": acls}))?;
     shop.wait("InSync", "")?;
     expect_produce(ns, "orders", "third", None)
+}
+
+/// The step `delete` reads the topic's records back.
+fn prune_and_restore(kafka: &mut Release, ns: &str) -> anyhow::Result<()> {
+    let resources = [
+        (Entity::topic(ns, "orders"), "Delete", "Retain"),
+        (Entity::user(ns, "shop"), "Retain", "Delete"),
+    ];
+    let credentials = kafka.plugin("users list -o json")?;
+    for (resource, policy, original) in &resources {
+        resource.patch(&json!({"deletionPolicy": policy}))?;
+        resource.wait("InSync", "")?;
+        let mut spec = resource.object()?["spec"].take();
+        resource.delete()?;
+        let deleted = kafka.plugin("topics list --deleted -o name")?;
+        ensure!(
+            deleted.contains("orders") == (*policy == "Delete"),
+            "{deleted}"
+        );
+        spec["deletionPolicy"] = json!(original);
+        resource.apply(&spec)?;
+        resource.wait("InSync", "")?;
+    }
+    ensure!(kafka.plugin("users list -o json")? == credentials);
+    let (orders, blank) = (&resources[0].0, json!({"config": {"retention.ms": null}}));
+    orders.patch(&blank)?;
+    orders.wait("Unconfirmed", "State retention.ms")?;
+    orders.patch(&json!({"config": {"retention.ms": 604_800_000}}))?;
+    orders.wait("InSync", "").map(drop)
 }
 
 fn protect_admins(kafka: &mut Release, ns: &str) -> anyhow::Result<()> {

@@ -2,10 +2,22 @@
 
 use std::collections::BTreeMap;
 
+use dmq_metadata::ConfigSpec;
+pub use dmq_metadata::retention::{Loss, Retention};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::topics::ConfigValue;
+
+/// Returns Kafka's name of a topic config, which the API also accepts in other spellings.
+pub fn topic_config_name(spelling: &str) -> Option<&'static str> {
+    Some(ConfigSpec::of_topic(spelling)?.name)
+}
+
+/// Returns the name of the broker config from which topics inherit a config.
+pub fn broker_config_name(topic_config: &str) -> Option<&'static str> {
+    Some(ConfigSpec::of_topic(topic_config)?.broker_name)
+}
 
 /// Body of `PATCH /configs/{type}/{name}`. The changes are applied atomically.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

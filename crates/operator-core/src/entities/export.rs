@@ -63,9 +63,10 @@ pub fn users(
     all.by_name.iter().filter_map(checked).collect()
 }
 
-/// The quorum does not know passwords, so it would have to replace them.
+/// The quorum does not know passwords, so the operator could neither keep one that it manages, nor
+/// restore one that it has revoked.
 fn user_spec(user: &User) -> Value {
-    let mut spec = json!({"authentication": {"type": "external"}});
+    let mut spec = json!({"authentication": {"type": "external"}, "deletionPolicy": "Retain"});
     let mut rules: BTreeMap<KafkaAcl, Vec<String>> = BTreeMap::new();
     for mut acl in user.acls.iter().cloned() {
         let operation = std::mem::take(&mut acl.operation);

@@ -65,6 +65,18 @@ fn target_stays_with_its_manager_and_otherwise_goes_to_the_oldest() {
 }
 
 #[test]
+fn rival_is_a_conflict_only_once_it_cannot_be_a_rename() {
+    let mut new: DmqTopic = resource("new", json!({"topicName": "old"}));
+    let mut old: DmqTopic = resource("old", json!({}));
+    new.metadata.creation_timestamp = Some(at(0));
+    let progress = |old: &DmqTopic, second| rivalry(&new, old, at(second).0).progress;
+    assert_eq!(progress(&old, 59), Progress::Reconciling);
+    assert_eq!(progress(&old, 60), Progress::Stalled);
+    old.metadata.deletion_timestamp = Some(at(70));
+    assert_eq!(progress(&old, 900), Progress::Reconciling);
+}
+
+#[test]
 fn held_unconfirmed_or_empty_quorum_gets_no_changes() {
     let mut healthy = KafkaResponse::default();
     healthy.is_controller = true;

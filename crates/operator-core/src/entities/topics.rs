@@ -1,13 +1,14 @@
 //! Compares a `DmqTopic` with its topic.
 
 mod configs;
+mod losses;
 mod protection;
 mod replicas;
 mod state;
 
 use dmq_api::rest::configs::AlterConfigsRequest;
 use dmq_api::rest::topics::CreateTopicRequest;
-use dmq_crd::{DmqTopic, DmqTopicStatus, Retention};
+use dmq_crd::{DmqTopic, DmqTopicStatus, Readiness, Retention};
 
 pub(super) use self::configs::{MIN_ISR, THROTTLE_LISTS};
 pub use self::protection::{protected, reported_protection};
@@ -38,8 +39,8 @@ impl Entity for DmqTopic {
         self.status.as_ref()
     }
 
-    fn observed_generation(&self) -> Option<i64> {
-        self.status()?.readiness.observed_generation
+    fn readiness(&self) -> Option<&Readiness> {
+        Some(&self.status()?.readiness)
     }
 
     fn is_managing(&self) -> bool {
@@ -55,6 +56,8 @@ impl Entity for DmqTopic {
 #[derive(Debug, PartialEq, Eq)]
 pub enum TopicPlan {
     Create(CreateTopicRequest),
+    /// Bring back the deleted topic with this ID.
+    Undelete(String),
     Update(Box<TopicUpdate>),
 }
 
@@ -62,6 +65,8 @@ pub enum TopicPlan {
 #[derive(Debug, PartialEq, Eq)]
 pub struct TopicUpdate {
     pub configs: Option<AlterConfigsRequest>,
+    /// Describes how `configs` can discard records, if it can.
+    pub loss: Option<String>,
     pub partitions: Option<u32>,
     pub replicas: Option<ReplicasStep>,
     /// The verdict once the configs and partitions have changed, unless `replicas` gives another.
@@ -81,7 +86,13 @@ pub fn plan(
     }
     let wanted = configs::wanted(resource)?;
     let Some(topic) = all.by_name.get(name) else {
-        check_not_lost(name, all, status)?;
+        let deleted = all.deleted.get(name);
+        if deleted != status.topic_id.as_ref() {
+            check_not_lost(name, all, status)?;
+        }
+        if let Some(id) = deleted {
+            return Ok(TopicPlan::Undelete(id.clone()));
+        }
         let last = |recorded: Option<i64>| recorded?.try_into().ok();
         return Ok(TopicPlan::Create(CreateTopicRequest {
             topic_name: Some(name.to_owned()),
@@ -96,9 +107,10 @@ pub fn plan(
         }));
     };
     if status.topic_id.as_ref() != Some(&topic.id) {
-        replicas::check_adoption(resource, topic, all)?;
+        losses::check_adoption(resource, &wanted, topic, all)?;
         (status.job, status.unmanaged_configs) = (None, topic.configs.keys().cloned().collect());
     }
+    let losses = losses::of_configs(&wanted, &status.unmanaged_configs, topic, all);
     record(status, name, topic, all);
     (status.unmanaged_configs)
         .retain(|it| configs::is_overridden(topic, it) && !wanted.contains_key(it));
@@ -120,12 +132,18 @@ pub fn plan(
         Err(verdict) => (None, Some(verdict)),
     };
     let is_moving = replicas.is_some() || topic.is_reassigning;
-    let (configs, deferral) = configs::changes(wanted, topic, all, status, is_moving);
+    let kept = [&status.unmanaged_configs[..], &losses.kept].concat();
+    let (configs, deferral) = configs::changes(wanted, topic, all, &kept, is_moving);
     Ok(TopicPlan::Update(Box::new(TopicUpdate {
         configs,
+        loss: losses.stated,
         partitions: count(spec.partitions).filter(|it| *it != topic.partitions),
         replicas,
-        verdict: verdict.or(deferral).unwrap_or_else(Verdict::ready),
+        verdict: losses
+            .verdict
+            .or(verdict)
+            .or(deferral)
+            .unwrap_or_else(Verdict::ready),
     })))
 }
 

@@ -10,7 +10,7 @@ use dmq_api::rest::kafka::{
 };
 use dmq_api::rest::topics::ConfigValue;
 use dmq_crd::user::{AclPatternType, AclRule};
-use dmq_crd::{DmqMetadataCluster, DmqUser, DmqUserStatus};
+use dmq_crd::{DmqMetadataCluster, DmqUser, DmqUserStatus, Readiness, Retention};
 use serde::Serialize;
 use serde_json::json;
 
@@ -38,8 +38,8 @@ impl Entity for DmqUser {
         self.status.as_ref()
     }
 
-    fn observed_generation(&self) -> Option<i64> {
-        self.status()?.readiness.observed_generation
+    fn readiness(&self) -> Option<&Readiness> {
+        Some(&self.status()?.readiness)
     }
 
     fn is_managing(&self) -> bool {
@@ -47,7 +47,7 @@ impl Entity for DmqUser {
     }
 
     fn needs_clean_up(&self) -> bool {
-        true
+        self.spec.deletion_policy != Some(Retention::Retain)
     }
 
     /// The successor's spec may never be accepted, and its deletion must still revoke the user.

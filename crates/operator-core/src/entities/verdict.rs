@@ -25,6 +25,8 @@ pub mod reason {
     pub const NOT_ALLOWED: &str = "NotAllowed";
     pub const NO_AUTHORIZER: &str = "NoAuthorizer";
     pub const CONFLICT: &str = "Conflict";
+    pub const HANDOVER: &str = "Handover";
+    pub const UNCONFIRMED: &str = "Unconfirmed";
     pub const JOB_STOPPED: &str = "JobStopped";
     pub const TOPIC_LOST: &str = "TopicLost";
 }

@@ -1,6 +1,7 @@
 //! The operator's Prometheus metrics.
 
 mod certificates;
+mod entities;
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -18,6 +19,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
 pub use self::certificates::CertificateMetrics;
+pub use self::entities::EntityMetrics;
 use crate::brokers;
 use crate::key::Key;
 
@@ -96,6 +98,7 @@ impl MetricConstructor<Histogram> for OperationSeconds {
 #[derive(Debug)]
 pub struct Metrics {
     pub certificates: CertificateMetrics,
+    pub entities: EntityMetrics,
     registry: Registry,
     reconciles: Family<Result, Counter>,
     seconds: Histogram,
@@ -119,6 +122,7 @@ impl Default for Metrics {
     fn default() -> Self {
         let mut metrics = Self {
             certificates: CertificateMetrics::default(),
+            entities: EntityMetrics::default(),
             registry: Registry::default(),
             reconciles: Family::default(),
             seconds: ReconcileSeconds.new_metric(),
@@ -203,6 +207,7 @@ impl Metrics {
     fn register_quorums(&mut self) {
         let registry = &mut self.registry;
         self.certificates.register(registry);
+        self.entities.register(registry);
         registry.register(
             "dmq_backup_healthy",
             "0 if the BackupHealthy condition is False",

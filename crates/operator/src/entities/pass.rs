@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use dmq_crd::names::{CLEAN_UP_FINALIZER, STATUS_FIELD_MANAGER};
 use dmq_operator_core::entities::{
-    Claim, Entity, EntityStatus as _, Progress, Verdict, claims, reason,
+    Claim, Entity, EntityStatus as _, Progress, Verdict, claims, reason, rivalry,
 };
 use futures::StreamExt as _;
 use futures::stream::iter;
@@ -68,6 +68,11 @@ pub(super) trait Reconcile:
         quorum: Result<(&Quorum, &Self::State), Verdict>,
         claim: &Claim,
     ) -> impl Future<Output = Result<(), Verdict>> + Send;
+
+    /// Keeps Kubernetes from deleting anything with a resource that asks for no clean-up.
+    fn disown(&self, _kubernetes: Client) -> impl Future<Output = Result<(), Error>> + Send {
+        ready(Ok(()))
+    }
 }
 
 /// What one pass leaves for the next.
@@ -237,12 +242,8 @@ impl<K: Reconcile> Pass<K> {
             (_, Claim::Lost(rival)) => {
                 // The rest of the status would say that this resource manages the target.
                 status.keep_only_readiness();
-                let message = format!(
-                    "{} {rival} already manages {}",
-                    K::kind(&()),
-                    resource.target()
-                );
-                Verdict::stalled(reason::CONFLICT, message)
+                let rival = self.named(&rival).unwrap_or(&resource);
+                rivalry(&*resource, rival, Timestamp::now())
             }
             (Access::Open(quorum, state), _) => {
                 let applied = resource.apply(quorum, state, &mut status).await;
@@ -259,10 +260,7 @@ impl<K: Reconcile> Pass<K> {
     async fn hand_over(&self, deleted: &K, claim: &Claim) -> Result<(), Error> {
         if let Claim::First(name) = claim
             && let Some(status) = deleted.successor_status()
-            && let Some(successor) = self
-                .resources
-                .iter()
-                .find(|other| other.name_any() == *name)
+            && let Some(successor) = self.named(name)
         {
             let successor = self.set_finalizer(successor, true).await?;
             let message = format!("Takes over from {}", deleted.name_any());
@@ -272,7 +270,15 @@ impl<K: Reconcile> Pass<K> {
         Ok(())
     }
 
+    fn named(&self, name: &str) -> Option<&Arc<K>> {
+        let mut all = self.resources.iter();
+        all.find(|resource| resource.meta().name.as_deref() == Some(name))
+    }
+
     async fn set_finalizer(&self, resource: &K, is_wanted: bool) -> Result<K, Error> {
+        if !is_wanted && !resource.needs_clean_up() {
+            resource.disown(self.api.clone().into_client()).await?;
+        }
         let mut finalizers: Vec<&str> = resource.finalizers().iter().map(String::as_str).collect();
         finalizers.retain(|it| *it != CLEAN_UP_FINALIZER);
         finalizers.extend(is_wanted.then_some(CLEAN_UP_FINALIZER));

@@ -7,12 +7,14 @@ use dmq_api::rest::kafka::KafkaResponse;
 use dmq_crd::DmqMetadataCluster;
 use dmq_operator_core::entities::{self, Entity, Verdict, reason};
 use http::{HeaderValue, Method};
+use kube::runtime::events::{EventType, Recorder};
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use crate::access::Token;
 use crate::context::Context;
 use crate::error::{Error, ErrorContext as _, chain};
+use crate::events;
 use crate::key::Key;
 
 /// A quorum whose controller has confirmed that it may be changed.
@@ -20,6 +22,7 @@ pub(super) struct Quorum {
     pub(super) kubernetes: kube::Client,
     pub(super) cluster: DmqMetadataCluster,
     pub(super) client: Client,
+    recorder: Recorder,
 }
 
 impl Quorum {
@@ -40,6 +43,7 @@ impl Quorum {
         let quorum = Self {
             kubernetes: context.client.clone(),
             cluster: cluster.clone(),
+            recorder: context.recorder.clone(),
             client: members.admin(&url, &token).doing("building a client")?,
         };
         // A broker is held before it registers, so this order overlooks none.
@@ -67,6 +71,12 @@ impl Quorum {
             next = take(self.read(&page).await?).map(|after| format!("{path}&after={after}"));
         }
         Ok(())
+    }
+
+    /// Publishes a Kubernetes event about a change that discards records.
+    pub(super) async fn report_loss(&self, resource: &impl Entity, note: &str) {
+        let event = events::event(EventType::Warning, &"RecordsDiscarded".into(), note, None);
+        events::send(&self.recorder, &event, &resource.object_ref(&())).await;
     }
 
     /// Returns a writer whose changes the event history attributes to `resource`.

@@ -74,7 +74,7 @@ async fn deleted_user_waits_for_its_quorum_unless_that_is_going_too() {
         (Some(terminating), true),
         (None, true),
     ] {
-        let sent = pass::<DmqUser>(deleted(3_600, ""), quorum).await;
+        let sent = pass::<DmqUser>(deleted(3_600, "Delete"), quorum).await;
         assert_eq!(is_released(&sent), is_gone, "{sent:?}");
     }
 }
@@ -157,7 +157,7 @@ async fn topic_is_kept_if_it_goes_with_its_namespace_or_has_a_rival() {
 /// The operator may lose its Role with the namespace, and then cannot remove a finalizer.
 #[tokio::test]
 async fn resource_loses_its_finalizer_with_its_quorum() {
-    let mut resource = deleted(0, "");
+    let mut resource = deleted(0, "Delete");
     resource["metadata"]["deletionTimestamp"].take();
     assert!(is_released(&pass::<DmqUser>(resource.clone(), None).await));
     assert!(!is_released(

@@ -56,6 +56,8 @@ impl Reconcile for DmqTopic {
         let ranges = quorum.read(Topics::RANGES).await?;
         let mut topics = Topics::new(snapshot, &summary, &ranges);
         topics.set_defaults(&quorum.read("/configs/brokers/default").await?);
+        let deleted = quorum.read_pages(Topics::DELETED, |page| topics.add_deleted(page));
+        or_empty_if_too_old(deleted.await)?;
         let unfinished = jobs.iter().filter(|it| !it.state.is_finished()).count();
         topics.jobs = jobs;
         Ok(State {
@@ -85,8 +87,17 @@ impl Reconcile for DmqTopic {
                 topics::record(status, name, &created.into(), &state.topics);
                 Ok(Verdict::ready())
             }
+            TopicPlan::Undelete(id) => {
+                let path = format!("/deleted-topics/id:{id}/undelete");
+                let sent = writer
+                    .client
+                    .write::<(), IgnoredAny>(Method::POST, &path, None);
+                sent.await.map_err(|error| writer.verdict(&error))?;
+                let message = "The topic is undeleted, and the spec is applied next";
+                Ok(Verdict::reconciling(reason::ACCEPTED, message))
+            }
             TopicPlan::Update(changes) => {
-                let updated = update(&writer, state, *changes, status).await;
+                let updated = update(self, quorum, state, *changes, status).await;
                 updated.inspect_err(|_| topics::retract(status, before))
             }
         }
@@ -114,7 +125,7 @@ impl Reconcile for DmqTopic {
             log_kept(self, "it could not be deleted in time");
             return Ok(());
         } else if age < DELETION_DELAY && protection.is_none() {
-            let message = "The topic is about to be deleted, with all its records";
+            let message = "The topic is about to be deleted";
             return Err(Verdict::reconciling(reason::DELETING, message));
         }
         let deleted = delete(self, id, kubernetes, quorum).await;
@@ -132,23 +143,22 @@ async fn check_policies(quorum: &Quorum) -> Result<(), Error> {
     let Some(wanted) = wanted.filter(|policies| !policies.is_empty()) else {
         return Ok(());
     };
-    let current = match quorum.read::<TopicPolicyList>(TOPIC_POLICIES).await {
-        Ok(list) => list.policies,
-        // The nodes are too old to have any.
-        Err(Error::Node { source, .. })
-            if source
-                .problem()
-                .is_some_and(|problem| problem.status == 404) =>
-        {
-            Vec::new()
-        }
-        Err(error) => return Err(error),
-    };
-    if topic_policies::changes(wanted, &current).is_some() {
+    let current: TopicPolicyList = or_empty_if_too_old(quorum.read(TOPIC_POLICIES).await)?;
+    if topic_policies::changes(wanted, &current.policies).is_some() {
         let why = "its spec.topicPolicies is not in force yet; see its status";
         return Err(Error::Unusable(why.to_owned()));
     }
     Ok(())
+}
+
+/// Nodes of 0.6.0 have neither policies nor deleted topics, and no route for them.
+fn or_empty_if_too_old<T: Default>(list: Result<T, Error>) -> Result<T, Error> {
+    match list {
+        Err(Error::Node { source, .. }) if source.problem().is_some_and(|it| it.status == 404) => {
+            Ok(T::default())
+        }
+        list => list,
+    }
 }
 
 async fn delete(
@@ -171,8 +181,18 @@ async fn delete(
     if let Some(violation) = check_deletion(&writer, resource.topic_name()).await? {
         return Err(topics::protected(&violation));
     }
-    let deleted = writer.client.delete_topic(&format!("id:{id}")).await;
-    deleted.map(drop).map_err(|error| writer.verdict(&error))
+    let (name, reference) = (resource.topic_name(), format!("id:{id}"));
+    let (deleted, when) = match resource.deletion_delay_ms() {
+        0 => (writer.client.delete_topic(&reference).await, String::new()),
+        delay_ms => (
+            writer.client.delete_topic_later(&reference, delay_ms).await,
+            format!(" after {delay_ms} ms, unless a DmqTopic names it again"),
+        ),
+    };
+    deleted.map_err(|error| writer.verdict(&error))?;
+    let note = format!("Deleted topic {name}, which discards its records{when}");
+    quorum.report_loss(resource, &note).await;
+    Ok(())
 }
 
 /// Returns the problem if a policy forbids the deletion. Nodes of 0.6.0 have a dry run only for a batch.
@@ -209,12 +229,13 @@ fn log_kept(resource: &DmqTopic, why: &str) {
 }
 
 async fn update(
-    writer: &Writer<'_>,
+    resource: &DmqTopic,
+    quorum: &Quorum,
     state: &State,
     update: TopicUpdate,
     status: &mut DmqTopicStatus,
 ) -> Result<Verdict, Verdict> {
-    let name = status.topic_name.as_deref().unwrap_or_default();
+    let (name, writer) = (resource.topic_name(), &quorum.writer(resource)?);
     let mut configs = update.configs.as_ref().map(|body| Change {
         method: Method::PATCH,
         path: format!("/configs/topics/{name}"),
@@ -247,6 +268,11 @@ async fn update(
     };
     if let Some(change) = &configs {
         writer.write::<_, IgnoredAny>(change).await?;
+        if let Some(loss) = &update.loss {
+            let note =
+                format!("Changed the configs of topic {name}, which may discard records: {loss}");
+            quorum.report_loss(resource, &note).await;
+        }
     }
     if let Some(change) = &partitions {
         writer.write::<_, IgnoredAny>(change).await?;

@@ -8,14 +8,14 @@ use dmq_api::rest::scram;
 use dmq_crd::names::{self, FIELD_MANAGER, annotation, key, label};
 use dmq_crd::{DmqMetadataCluster, DmqUser};
 use dmq_files::text;
-use dmq_operator_core::entities::{Verdict, reason};
+use dmq_operator_core::entities::{Entity as _, Verdict, reason};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{ListParams, PostParams};
 use kube::{Api, Client, Resource as _, ResourceExt as _};
 use sha2::{Digest as _, Sha256};
 
-use self::properties::{Endpoint, PASSWORD};
+use self::properties::{Endpoint, PASSWORD, USERNAME};
 use crate::act::create::random_token;
 use crate::certificates::pem_text;
 use crate::error::{Error, ErrorContext as _};
@@ -76,13 +76,20 @@ impl Secrets {
                 format!("Secret {name} belongs to an earlier DmqUser, and is about to be deleted");
             return Err(Verdict::reconciling(reason::WAITING_FOR_SECRET, message));
         }
+        let stored_user = live.and_then(|it| it.data.as_ref()?.get(USERNAME));
+        if stored_user.is_some_and(|it| it.0 != user.user_name().as_bytes()) {
+            let message = format!(
+                "Secret {name} has the password of a retained user; delete it, or rename this resource"
+            );
+            return Err(Verdict::stalled(reason::CONFLICT, message));
+        }
         let password = self.password(user, live)?;
         let mut secret = live.cloned().unwrap_or_default();
         secret.metadata.name = Some(name.clone());
         secret
             .labels_mut()
             .insert(label::USER.to_owned(), user.name_any());
-        if secret.owner_references().is_empty() {
+        if user.needs_clean_up() && secret.owner_references().is_empty() {
             secret.metadata.owner_references = user.owner_ref(&()).map(|it| vec![it]);
         }
         let data = properties::data(user.user_name(), &password, self.endpoint.as_ref());
@@ -136,6 +143,22 @@ impl Secrets {
         }
         Ok(written.doing(format!("writing Secret {name}"))?)
     }
+}
+
+/// Lets the user's Secret outlive its resource, so that the next one finds the same password.
+pub(super) async fn disown(user: &DmqUser, client: Client) -> Result<(), Error> {
+    let api: Api<Secret> = Api::namespaced(client, &user.namespace().unwrap_or_default());
+    let selector = format!("{}={}", label::USER, user.name_any());
+    for (name, mut secret) in labelled(&api, &selector).await? {
+        let owners = secret.owner_references_mut();
+        let count = owners.len();
+        owners.retain(|owner| Some(&owner.uid) != user.metadata.uid.as_ref());
+        if owners.len() < count {
+            let replaced = api.replace(&name, &PostParams::default(), &secret).await;
+            replaced.doing(format!("writing Secret {name}"))?;
+        }
+    }
+    Ok(())
 }
 
 /// Lists by label, so that no spec can make the operator read any other Secret.

@@ -14,7 +14,7 @@ use serde::de::IgnoredAny;
 
 use super::pass::Reconcile;
 use super::quorum::{Change, Quorum, Writer};
-use super::user_secret::{Login, Secrets};
+use super::user_secret::{self, Login, Secrets};
 use crate::error::Error;
 
 const ACLS: &str = "/kafka/acls";
@@ -111,6 +111,10 @@ impl Reconcile for DmqUser {
         }
         check_rights(&writer, &mut rights).await?;
         set_rights(&writer, &rights).await
+    }
+
+    async fn disown(&self, kubernetes: kube::Client) -> Result<(), Error> {
+        user_secret::disown(self, kubernetes).await
     }
 }
 

@@ -17,11 +17,12 @@ use kube::ResourceExt as _;
 use kube::runtime::reflector::Store;
 use tokio::time::{sleep, timeout};
 
-use super::{cluster_configs, events};
+use super::cluster_configs;
 use crate::act::brokers::BrokerActor;
 use crate::brokers::{self, CONDITIONS, ObservedBrokers, Stops, pod};
 use crate::context::Context;
 use crate::error::{Error, ErrorContext as _};
+use crate::events;
 use crate::key::Key;
 use crate::member_client::MemberClient;
 use crate::observe;

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use dmq_api::client::ClientError;
 use dmq_crd::{DmqMetadataCluster, Reason};
 
-use super::events;
 use crate::act::brokers::BrokerActor;
 use crate::brokers::configs::{ConfigsState, DesiredConfigs};
 use crate::context::Context;
 use crate::error::Error;
+use crate::events;
 use crate::key::Key;
 use crate::member_client::MemberClient;
 use crate::report::EventNote;

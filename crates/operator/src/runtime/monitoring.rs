@@ -13,10 +13,10 @@ use kube::runtime::controller::Action as Next;
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
-use super::events;
 use crate::context::Context;
 use crate::desired::{Desired, monitoring_kinds};
 use crate::error::{Error, ErrorContext as _};
+use crate::events;
 use crate::key::Key;
 use crate::observe::Fingerprint;
 use crate::resources::controller;

@@ -7,11 +7,11 @@ use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterStatus};
 use kube::runtime::controller::Action as Next;
 use tokio::time::timeout;
 
-use super::events;
 use crate::act::{Actor, status};
 use crate::context::Context;
 use crate::context::quiescent::LastObservation;
 use crate::error::Error;
+use crate::events;
 use crate::key::Key;
 use crate::observe::{Observation, has_colocated_pods, observe};
 use crate::plan::{Plan, Requeue, plan};

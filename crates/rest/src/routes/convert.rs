@@ -8,9 +8,9 @@ use dmq_api::rest::membership::Membership;
 use dmq_api::rest::quorum::{SnapshotResponse, VoterBody};
 use dmq_api::rest::topics::{PartitionResponse, RecoveryState, TopicResponse, TopicSummary};
 use dmq_log::SnapshotInfo;
-use dmq_metadata::{TopicCreated, 
+use dmq_metadata::{
     Broker, BrokerFeatures, BrokerId, Image, LeaderRecovery, Listener, MemberId, Partition,
-    StateHash, Topic, TopicConfigs,
+    StateHash, Topic, TopicConfigs, TopicCreated,
 };
 use dmq_raft::Role;
 use dmq_replica::Status;

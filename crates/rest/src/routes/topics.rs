@@ -13,8 +13,8 @@ use dmq_api::rest::topics::{
 use dmq_api::status::Code;
 use dmq_metadata::{
     BrokerId, Command, CreatePartitions, CreateTopic, DeleteTopic, Image, MIN_INSYNC_REPLICAS,
-    Rejection, RejectionCode, Reply, Scope, Topic, TopicConfigs, TopicCreated, TopicId,
-    TopicLayout, TopicName, TopicRef,
+    Rejection, RejectionCode, Reply, Scope, Topic, TopicConfigs, TopicId, TopicLayout, TopicName,
+    TopicRef,
 };
 use dmq_runtime::handle::Handle;
 use serde::Deserialize;

@@ -4,10 +4,9 @@ use dmq_metadata::events::EventKind;
 use dmq_metadata::{
     AlterConfigs, AlterReassignment, BrokerFeatures, BrokerId, BrokerIncarnation, BrokerSession,
     Command, ConfigAction, ConfigEdit, ConfigResource, ControllerRegistration, CreateTopic,
-    DeleteGroup, DeleteTopic, DirectoryId, FeatureLevel, FindOrCreateGroup, LeaderRecovery,
-    Listener, NodeId, PartitionId, PurgeTopic, RegisterBroker, RegisterController, Rejection,
-    Scope, SetCordon, SetFlags, TopicConfigs, TopicId, TopicLayout, TopicRef, UndeleteTopic,
-    preview,
+    DeleteGroup, DirectoryId, FeatureLevel, FindOrCreateGroup, LeaderRecovery, Listener, NodeId,
+    PartitionId, RegisterBroker, RegisterController, Rejection, Scope, SetCordon, SetFlags,
+    TopicConfigs, TopicId, TopicLayout, TopicRef, preview,
 };
 use uuid::Uuid;
 

@@ -1,6 +1,9 @@
 //! Conformance cases for topics whose deletion is delayed.
 
-use dmq_metadata::{BrokerId, Command, CreateTopic, DeleteTopic, PurgeTopic, TopicConfigs, TopicId, TopicLayout, TopicRef, UndeleteTopic};
+use dmq_metadata::{
+    BrokerId, Command, CreateTopic, DeleteTopic, PurgeTopic, TopicConfigs, TopicId, TopicLayout,
+    TopicRef, UndeleteTopic,
+};
 use uuid::Uuid;
 
 use super::Backend;
@@ -37,4 +40,3 @@ pub(super) fn deletion_history() -> History {
     }));
     history_of(commands)
 }
-

@@ -66,6 +66,7 @@ proptest! {
             seen.insert(name);
             let nothing = TopicUpdate {
                 configs: None,
+            loss: None,
                 partitions: None,
                 replicas: None,
                 verdict: Verdict::ready(),

@@ -88,6 +88,7 @@ fn lists_throttles_and_internal_topics_are_not_allowed() {
         ),
         (json!({"config": {THROTTLE_LISTS[0]: "*"}}), "jobs set this"),
         (json!({"topicName": "__consumer_offsets"}), "internal topic"),
+        (json!({"config": {"retentionMs": 1}}), "as retention.ms"),
     ] {
         let verdict = planned(spec, &all, &mut managing()).unwrap_err();
         assert!(
@@ -117,20 +118,17 @@ fn missing_topic_is_recreated_unless_a_restore_has_lost_it() {
 
 #[test]
 fn adopted_configs_stay_until_the_spec_has_named_them() {
-    let mut all = state(json!({"retention.ms": "-1", THROTTLE_LISTS[0]: "0:1"}));
+    let mut all = state(json!({"flush.ms": "9", THROTTLE_LISTS[0]: "0:1"}));
     let mut status = DmqTopicStatus::default();
     assert_eq!(update(json!({}), &all, &mut status).configs, None);
-    assert_eq!(status.unmanaged_configs, ["retention.ms"]);
+    assert_eq!(status.unmanaged_configs, ["flush.ms"]);
     orders(&mut all)
         .configs
         .insert("segment.ms".into(), "1".into());
-    let drift = update(json!({"config": {"retention.ms": -1}}), &all, &mut status).configs;
+    let drift = update(json!({"config": {"flush.ms": 9}}), &all, &mut status).configs;
     assert_eq!(json!(drift), json!({"set": {}, "delete": ["segment.ms"]}));
     let removed = update(json!({}), &all, &mut status).configs;
-    assert_eq!(
-        json!(removed)["delete"],
-        json!(["retention.ms", "segment.ms"])
-    );
+    assert_eq!(json!(removed)["delete"], json!(["flush.ms", "segment.ms"]));
 }
 
 #[test]
@@ -187,12 +185,80 @@ fn minimum_isr_is_never_raised_while_that_could_block_writes() {
 }
 
 #[test]
-fn adoption_never_lowers_the_replication_factor() {
-    let (all, mut status) = (state(json!({})), DmqTopicStatus::default());
-    assert!(planned(json!({"replicas": 1}), &all, &mut status).is_err());
-    assert_eq!(status, DmqTopicStatus::default());
-    let request = started(update(json!({"replicas": 1}), &all, &mut managing()));
-    assert_eq!(request.plan.replication_factor, Some(1));
+fn adoption_does_nothing_irreversible_until_it_is_confirmed_for_that_topic() {
+    let all = state(json!({"cleanup.policy": "compact"}));
+    for (mut spec, words) in [
+        (json!({"replicas": 1}), "fewer replicas than its 3"),
+        (json!({"partitions": 12}), "from 6 to 12 partitions"),
+        (
+            json!({"config": {"cleanup.policy": "delete"}}),
+            "losing compaction",
+        ),
+    ] {
+        let mut status = DmqTopicStatus::default();
+        spec["confirmAdoption"] = json!("2");
+        let verdict = planned(spec.clone(), &all, &mut status).unwrap_err();
+        assert_eq!(verdict.reason, reason::UNCONFIRMED);
+        assert!(verdict.message.contains(words), "{verdict:?}");
+        assert_eq!(status, DmqTopicStatus::default());
+        spec["confirmAdoption"] = json!("1");
+        update(spec, &all, &mut status);
+    }
+    let harmless = json!({"partitions": 6, "replicas": 4, "config": {"retention.ms": 1}});
+    update(harmless, &all, &mut DmqTopicStatus::default());
+}
+
+#[test]
+fn missing_key_never_shortens_retention_or_ends_compaction() {
+    for (name, value, default, is_reset) in [
+        ("retention.ms", "-1", None, false),
+        ("retention.bytes", "-1", Some("9"), false),
+        ("cleanup.policy", "compact", None, false),
+        // The brokers' own default may be shorter still.
+        ("retention.ms", "1000", None, false),
+        ("retention.ms", "1000", Some("999"), false),
+        ("retention.ms", "1000", Some("1000"), true),
+    ] {
+        let mut all = state(json!({name: value}));
+        all.default_configs
+            .extend(default.map(|it| (format!("log.{name}"), it.to_owned())));
+        let update = update(json!({"config": {"segment.ms": 9}}), &all, &mut managing());
+        let request = update.configs.unwrap();
+        assert_eq!(request.delete.unwrap().len(), usize::from(is_reset));
+        assert!(request.set.unwrap().contains_key("segment.ms"));
+        let is_reported = update.verdict.reason == reason::UNCONFIRMED
+            && update.verdict.message.contains(&format!("{name}={value}"));
+        assert_eq!(is_reported, !is_reset, "{name}={value}");
+    }
+    let all = state(json!({"cleanup.policy": "compact", "min.compaction.lag.ms": "9"}));
+    let spec = json!({"config": {"cleanup.policy": "compact"}});
+    assert_eq!(update(spec, &all, &mut managing()).configs, None);
+}
+
+#[test]
+fn stated_value_that_discards_records_is_applied_and_reported() {
+    let all = state(json!({"retention.ms": "1000"}));
+    for (value, is_loss) in [(999, true), (1_001, false)] {
+        let spec = json!({"config": {"retention.ms": value}});
+        let update = update(spec, &all, &mut managing());
+        assert!(update.configs.is_some() && update.loss.is_some() == is_loss);
+    }
+}
+
+#[test]
+fn resource_undeletes_its_topic() {
+    let mut all = state(json!({}));
+    all.by_name.clear();
+    all.deleted.insert("orders".to_owned(), "1".to_owned());
+    for mut status in [DmqTopicStatus::default(), managing()] {
+        let plan = planned(json!({}), &all, &mut status);
+        assert_eq!(plan, Ok(TopicPlan::Undelete("1".to_owned())));
+    }
+    // The backup is from before the topic that the resource managed.
+    all.deleted.insert("orders".to_owned(), "0".to_owned());
+    all.incarnation = Some("2-b".to_owned());
+    let verdict = planned(json!({}), &all, &mut managing()).unwrap_err();
+    assert_eq!(verdict.reason, reason::TOPIC_LOST);
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use dmq_api::rest::configs::AlterConfigsRequest;
+use dmq_api::rest::configs::{AlterConfigsRequest, topic_config_name};
 use dmq_api::rest::topics::ConfigValue;
-use dmq_crd::{DmqTopic, DmqTopicStatus};
+use dmq_crd::DmqTopic;
 use serde::Deserialize as _;
 
 use super::{Topic, Topics};
@@ -17,12 +17,16 @@ pub(crate) const THROTTLE_LISTS: [&str; 2] = [
     "leader.replication.throttled.replicas",
 ];
 
-type Configs = BTreeMap<String, ConfigValue>;
+pub(super) type Configs = BTreeMap<String, ConfigValue>;
 
 pub(super) fn wanted(resource: &DmqTopic) -> Result<Configs, Verdict> {
     let parsed = resource.spec.config.iter().map(|(name, value)| {
         let rejected =
             |why: &str| Verdict::stalled(reason::NOT_ALLOWED, format!("spec.config.{name}: {why}"));
+        // The controller would store Kafka's spelling, which the spec would then seem to lack.
+        if let Some(proper) = topic_config_name(name).filter(|proper| proper != name) {
+            return Err(rejected(&format!("write this name as {proper}")));
+        }
         if THROTTLE_LISTS.contains(&name.as_str()) {
             return Err(rejected("jobs set this config while they move replicas"));
         }
@@ -48,13 +52,11 @@ pub(super) fn changes(
     mut set: Configs,
     topic: &Topic,
     all: &Topics,
-    status: &DmqTopicStatus,
+    kept: &[String],
     is_moving: bool,
 ) -> (Option<AlterConfigsRequest>, Option<Verdict>) {
     let is_surplus = |name: &&String| {
-        is_overridden(topic, name)
-            && !set.contains_key(*name)
-            && !status.unmanaged_configs.contains(name)
+        is_overridden(topic, name) && !set.contains_key(*name) && !kept.contains(name)
     };
     let mut delete: Vec<String> = topic.configs.keys().filter(is_surplus).cloned().collect();
     set.retain(|name, value| topic.configs.get(name) != Some(&value.to_string()));

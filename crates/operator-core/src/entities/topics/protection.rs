@@ -1,4 +1,4 @@
-//! Reports that a topic policy forbids the deletion of a `DmqTopic`'s topic.
+//! Reports why the controller does not delete a `DmqTopic`'s topic.
 
 use dmq_api::problem::Problem;
 use dmq_crd::DmqTopic;
@@ -9,7 +9,7 @@ use crate::entities::{Verdict, reason};
 pub fn protected(violation: &Problem) -> Verdict {
     let message = format!(
         "{}: {}. To keep the topic and remove only this resource, set spec.deletionPolicy to \
-         Retain. Otherwise the topic is deleted as soon as the protection is lifted",
+         Retain. Otherwise the topic is deleted as soon as the policy allows it",
         violation.code, violation.detail
     );
     Verdict::stalled(reason::PROTECTED, message)

@@ -24,24 +24,13 @@ pub enum ReplicasStep {
     Cancel(u64),
 }
 
-/// A copied example with `replicas: 1` must not take replicas from an existing topic.
-pub(super) fn check_adoption(
-    resource: &DmqTopic,
-    topic: &Topic,
-    all: &Topics,
-) -> Result<(), Verdict> {
-    let (name, most) = (resource.topic_name(), *topic.replicas.end());
-    let Some(wanted) = count(resource.spec.replicas).filter(|it| *it < most) else {
-        return Ok(());
-    };
-    if unfinished_job(name, all).is_some_and(|it| it.plan.replication_factor == Some(wanted)) {
-        return Ok(());
-    }
-    let message = format!(
-        "Topic {name} already exists with up to {most} replicas. To adopt it, set spec.replicas to \
-         {most} or omit it. You can lower it afterwards"
-    );
-    Err(Verdict::stalled(reason::NOT_ALLOWED, message))
+/// Whether the spec asks for fewer replicas than the topic has, and no job is lowering them already.
+pub(super) fn would_lower(resource: &DmqTopic, topic: &Topic, all: &Topics) -> bool {
+    let job = unfinished_job(resource.topic_name(), all);
+    count(resource.spec.replicas).is_some_and(|wanted| {
+        wanted < *topic.replicas.end()
+            && job.is_none_or(|it| it.plan.replication_factor != Some(wanted))
+    })
 }
 
 /// Returns the next step, `None` if the topic has its replicas, or why there is no step yet.

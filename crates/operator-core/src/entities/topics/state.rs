@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use dmq_api::rest::changes::{ChangeEvent, ChangedRow};
-use dmq_api::rest::configs::ConfigsResponse;
+use dmq_api::rest::configs::{ConfigSource, ConfigsResponse};
+use dmq_api::rest::deleted_topics::DeletedTopicList;
 use dmq_api::rest::jobs::Job;
 use dmq_api::rest::replica_ranges::ReplicaRanges;
 use dmq_api::rest::summary::Summary;
@@ -17,11 +18,15 @@ pub struct Topics {
     pub cluster_id: Option<String>,
     pub incarnation: Option<String>,
     pub by_name: BTreeMap<String, Topic>,
+    /// The IDs of the topics that can be undeleted, by name.
+    pub deleted: BTreeMap<String, String>,
     /// Must be read before the topics, so that these show the result of each completed job.
     pub jobs: Vec<Job>,
     pub default_partitions: Option<u32>,
     pub default_replicas: Option<u32>,
     pub default_min_isr: Option<u32>,
+    /// The configs that are set for all brokers. Each broker has its own value of any other.
+    pub default_configs: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +46,8 @@ impl Topics {
     pub const SNAPSHOT: &str = "/snapshot?kinds=topics";
     pub const SUMMARY: &str = "/summary?limit=100000";
     pub const RANGES: &str = "/replica-ranges";
+    /// The path of the pages that [`Self::add_deleted`] takes.
+    pub const DELETED: &str = "/deleted-topics?limit=1000";
 
     /// Leaves out a topic that was created or deleted between the responses. It then looks missing,
     /// and the controller rejects its creation if it is not.
@@ -94,6 +101,20 @@ impl Topics {
         self.default_partitions = number("num.partitions");
         self.default_replicas = number("default.replication.factor");
         self.default_min_isr = number(MIN_ISR);
+        let stored = cluster
+            .configs
+            .iter()
+            .filter(|it| it.source == ConfigSource::ClusterDefault);
+        let stored = stored.filter_map(|it| Some((it.name.clone(), it.value.clone()?)));
+        self.default_configs = stored.collect();
+    }
+
+    /// Takes a page of [`Self::DELETED`], and returns the cursor of the next.
+    pub fn add_deleted(&mut self, page: DeletedTopicList) -> Option<String> {
+        let topics = page.topics.into_iter();
+        self.deleted
+            .extend(topics.map(|it| (it.topic_name, it.topic_id.to_string())));
+        page.next
     }
 }
 

@@ -340,3 +340,29 @@ async fn user_is_applied_but_stalled_while_a_broker_has_no_authorizer() {
     world.with(|stored| stored.brokers_without_authorizer.clear());
     assert_eq!(world.apply("user", spec(&[("allow", "a")])).await, "InSync");
 }
+
+#[tokio::test]
+async fn retained_user_keeps_its_password_for_the_next_resource_with_that_user() {
+    let world = World::new().await;
+    world.apply("a", json!({})).await;
+    let credential = world.credential();
+    // No pass sees the policy before the deletion.
+    world.with(|stored| {
+        stored.users.get_mut("a").unwrap()["spec"]["deletionPolicy"] = json!("Retain");
+    });
+    world.delete("a").await;
+    let secret = world.with(|stored| stored.secrets["a-kafka-user"].clone());
+    assert!(
+        secret["metadata"]["ownerReferences"][0].is_null(),
+        "{secret}"
+    );
+    assert!(credential.is_some() && world.credential() == credential);
+    let retained = json!({"deletionPolicy": "Retain"});
+    assert_eq!(world.apply("a", retained.clone()).await, "InSync");
+    assert_eq!(world.credential(), credential);
+
+    world.with(|stored| {
+        stored.secrets.get_mut("a-kafka-user").unwrap()["data"]["username"] = json!("eA==");
+    });
+    assert_eq!(world.apply("a", retained).await, "Conflict");
+}

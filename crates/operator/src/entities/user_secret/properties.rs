@@ -7,6 +7,7 @@ use dmq_api::rest::scram::SHA_512;
 use dmq_crd::names::key;
 
 pub(super) const PASSWORD: &str = "password";
+pub(super) const USERNAME: &str = "username";
 const LOGIN_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 
 /// How clients reach the brokers.
@@ -60,7 +61,7 @@ pub(super) fn data(
         data.insert(key::AUTHORITIES, authorities.clone());
     }
     data.insert("client.properties", file);
-    data.insert("username", user.to_owned());
+    data.insert(USERNAME, user.to_owned());
     data.insert(PASSWORD, password.to_owned());
     data
 }

@@ -36,6 +36,7 @@ fn table_of_metrics_is_up_to_date() {
         ..DmqMetadataClusterStatus::default()
     };
     metrics.show(&key, &status);
+    metrics.entities.show(&key, "DmqTopic", 0);
     metrics.show_backups(&key, Some(&status));
     metrics.certificates.show(&key, &peer_tls(), &status);
     (metrics.certificates).show_broker_deadline(&key, Some(Timestamp::UNIX_EPOCH));

@@ -4,7 +4,7 @@ use dmq_crd::{DmqMetadataCluster, Reason};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::core::ObjectMeta;
 use kube::core::error_boundary::InvalidObject;
-use kube::runtime::events::{Event, EventType};
+use kube::runtime::events::{Event, EventType, Recorder};
 use kube::{Resource, ResourceExt};
 
 use crate::context::Context;
@@ -16,7 +16,7 @@ use crate::report::{EventNote, NOTE_MAX, cut};
 const ACTION_MAX: usize = 128;
 
 /// Publishes Events. Failures are only logged, because nothing depends on them.
-pub(super) async fn publish(context: &Context, cluster: &DmqMetadataCluster, notes: &[EventNote]) {
+pub(crate) async fn publish(context: &Context, cluster: &DmqMetadataCluster, notes: &[EventNote]) {
     for note in notes {
         let pod = note.pod.as_ref().map(|pod| ObjectReference {
             api_version: Some("v1".to_owned()),
@@ -31,12 +31,12 @@ pub(super) async fn publish(context: &Context, cluster: &DmqMetadataCluster, not
             EventType::Normal
         };
         let event = event(type_, &note.reason, &note.note, pod);
-        send(context, &event, &cluster.object_ref(&())).await;
+        send(&context.recorder, &event, &cluster.object_ref(&())).await;
     }
 }
 
 /// Publishes a `ReconcileFailed` Event, unless the error is a conflict.
-pub(super) async fn failed(context: &Context, cluster: &DmqMetadataCluster, error: &Error) {
+pub(crate) async fn failed(context: &Context, cluster: &DmqMetadataCluster, error: &Error) {
     if error.is_conflict() {
         return;
     }
@@ -46,11 +46,11 @@ pub(super) async fn failed(context: &Context, cluster: &DmqMetadataCluster, erro
         &error.to_string(),
         None,
     );
-    send(context, &event, &cluster.object_ref(&())).await;
+    send(&context.recorder, &event, &cluster.object_ref(&())).await;
 }
 
 /// Warns that another operator manages the custom resource.
-pub(super) async fn another_operator(context: &Context, cluster: &DmqMetadataCluster, other: &str) {
+pub(crate) async fn another_operator(context: &Context, cluster: &DmqMetadataCluster, other: &str) {
     let us = &context.release;
     let note = format!(
         "This resource is managed by {other}, so {us} is ignoring it. Uninstall one of the \
@@ -70,14 +70,14 @@ pub(super) async fn another_operator(context: &Context, cluster: &DmqMetadataClu
         &note,
         None,
     );
-    send(context, &event, &cluster.object_ref(&())).await;
+    send(&context.recorder, &event, &cluster.object_ref(&())).await;
 }
 
 /// Warns that a custom resource could not be deserialised.
-pub(super) async fn unreadable(context: &Context, invalid: &InvalidObject) {
+pub(crate) async fn unreadable(context: &Context, invalid: &InvalidObject) {
     let note = format!("Failed to parse the resource: {}", invalid.error);
     let event = event(EventType::Warning, &Reason::InvalidSpec, &note, None);
-    send(context, &event, &reference(&invalid.metadata)).await;
+    send(&context.recorder, &event, &reference(&invalid.metadata)).await;
 }
 
 fn reference(meta: &ObjectMeta) -> ObjectReference {
@@ -93,7 +93,7 @@ fn reference(meta: &ObjectMeta) -> ObjectReference {
 
 /// Builds an Event. The recorder merges Events with the same action and reason and keeps only the
 /// first note, so the note doubles as the action.
-fn event(
+pub(crate) fn event(
     type_: EventType,
     reason: &Reason,
     note: &str,
@@ -108,8 +108,8 @@ fn event(
     }
 }
 
-async fn send(context: &Context, event: &Event, regarding: &ObjectReference) {
-    if let Err(error) = context.recorder.publish(event, regarding).await {
+pub(crate) async fn send(recorder: &Recorder, event: &Event, regarding: &ObjectReference) {
+    if let Err(error) = recorder.publish(event, regarding).await {
         let (reason, note) = (event.reason.as_str(), event.note.as_deref());
         let error = kubernetes(&error);
         tracing::warn!(error, reason, note, "failed to publish Event");
