@@ -525,6 +525,10 @@ fn exported_controllers_get_a_plain_login_if_the_nodes_have_no_suitable_one() {
 #[test]
 fn kafka_chart_handles_every_key_that_a_controller_acts_on() {
     let chart = std::fs::read_to_string("../../charts/dmq-kafka/data/properties.yaml").unwrap();
+    let mut sections: Vec<&str> = chart.split("\n\n").collect();
+    // This one names broker properties only as hints.
+    sections.retain(|section| !section.contains("\ntopicConfigs:"));
+    let chart = sections.join("\n");
     // In a broker's file, these apply to that broker.
     let local = "ssl.* security.providers principal.builder.class client.quota.callback.class \
                  metric.reporters kafka.metrics.reporters max.connection* connections.* log.local.*";
