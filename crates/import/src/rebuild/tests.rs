@@ -527,6 +527,17 @@ fn rebuild_keeps_a_topic_deleted_and_reports_its_lost_configs() {
 }
 
 #[test]
+fn rebuild_does_not_mistake_suspended_compaction_for_a_deletion() {
+    let (mut quorum, mut copies) = (Quorum::new(9_000), Copies::new());
+    quorum.set("orders", "min.compaction.lag.ms", &i64::MAX.to_string());
+    quorum.set("orders", "retention.bytes", "-1");
+    copies.add(1, &quorum);
+    let image = copies.rebuild().cluster.image;
+    let orders = image.topic_by_name(&"orders".parse().unwrap()).unwrap();
+    assert_eq!(orders.deletion, None);
+}
+
+#[test]
 fn quarantine_survives_a_restore_but_not_a_rebuild() {
     // With a minimum of 3, the broker keeps its partitions, so Kafka does not see it as fenced.
     for (minimum, is_fenced) in [("2", true), ("3", false)] {

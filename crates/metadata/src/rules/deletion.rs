@@ -20,6 +20,8 @@ use crate::rows::topic::{DELETION_DELAY_MAX_MS, Deletion, Topic};
 const GRACE_MAX_MS: u64 = 3_600_000;
 const COMPACTION_LAG: &str = "min.compaction.lag.ms";
 const FOREVER: &str = "9223372036854775807";
+/// Tells a rebuild that the lag is ours. Users set [`FOREVER`] themselves, to suspend compaction.
+const MARKED_FOREVER: &str = "9223372036854775806";
 
 /// Returns the changes that hide a topic for `delay_ms`.
 pub(crate) fn delay(image: &Image, topic: &Topic, delay_ms: u64) -> Vec<Change> {
@@ -105,7 +107,7 @@ pub(crate) fn postpone_all(image: &Image) -> Vec<Change> {
 pub(crate) fn overrides(topic: &Topic) -> &'static [(&'static str, &'static str)] {
     const ALL: [(&str, &str); 4] = [
         ("max.compaction.lag.ms", FOREVER),
-        (COMPACTION_LAG, FOREVER),
+        (COMPACTION_LAG, MARKED_FOREVER),
         ("retention.ms", "-1"),
         ("retention.bytes", "-1"),
     ];
@@ -119,7 +121,7 @@ pub(crate) fn overrides(topic: &Topic) -> &'static [(&'static str, &'static str)
 
 /// Whether a topic that was rebuilt from a broker's metadata has the [`overrides`] as its own configs.
 pub fn has_configs_of_deletion(topic: &Topic) -> bool {
-    topic.configs.own(COMPACTION_LAG) == Some(FOREVER)
+    topic.configs.own(COMPACTION_LAG) == Some(MARKED_FOREVER)
 }
 
 /// Returns the row of a topic that was rebuilt with those configs. It is deleted again if it has no
